@@ -9,5 +9,6 @@ strata_part(recovery PUBLIC_DEPS consensus txlayer_spread)
 strata_part(server PUBLIC_DEPS consensus txlayer_recovery txlayer_tables txlayer_client txlayer_spread)
 strata_whole(txlayer_core txlayer_server)
 if(TARGET tablet_client)
-  strata_daemon(txserver SOURCES src/server/main_txserver.c DEPS txlayer_server tablet_client)
+  # Whole, because the part that calls it comes later in the link.
+  strata_daemon(txserver SOURCES src/server/main_txserver.c DEPS txlayer_server $<LINK_LIBRARY:WHOLE_ARCHIVE,tablet_client>)
 endif()

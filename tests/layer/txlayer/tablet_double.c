@@ -401,6 +401,12 @@ struct base_status tab_snapshot_count(struct tab_client *client,
     return tab_plain_count(client, read, value_min, deadline, arena, count);
 }
 
+struct base_status tab_set_horizon(struct tab_client *client, const struct tab_horizon *horizon,
+                                   ch_time timeout, struct tab_collected *collected)
+{
+    return base_status_make(BASE_UNIMPLEMENTED, "this is a plain Bigtable service");
+}
+
 struct collector {
     struct base_arena *arena;
     struct tab_row *rows;

@@ -5,7 +5,7 @@
 #ifndef TESTS_TABLET_DOUBLE_H
 #define TESTS_TABLET_DOUBLE_H
 
-#include "tablet/tablet.h"
+#include "tablet/versions.h"
 
 struct tablet_double_faults {
     ch_time delay_min, delay_max;                      /* each way */

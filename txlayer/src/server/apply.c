@@ -88,17 +88,14 @@ static CH_WAITS struct base_status put(struct txn__lead *lead, const struct chun
 }
 
 /* Writes a note, which is refused like any data. While all commits are refused, nothing else would
- * tell that there is room again. And it reads the time, or the sweep, which makes room, would wait
- * for a commit. */
+ * tell that there is room again. */
 static CH_WAITS void try_space(struct txn__lead *lead)
 {
     ch_time deadline = ch_in(lead->env, TXN__TABLE_CALL_MS * CH_MS);
-    uint64_t now;
     struct base_status status =
         txn__mark_put(lead->shard->tables, "space", BASE_BYTES_EMPTY, deadline);
     note_full(lead, &status);
     base_status_free(&status);
-    base_status_drop(txn__read_now(lead, deadline, &now));
 }
 
 static uint64_t logged_written(struct txn__shard *shard)

@@ -154,7 +154,7 @@ static struct base_status start_fibers(struct txn__lead *lead)
         BASE_TRY(txn__zones_start(lead));
     }
     BASE_TRY(txn__apply_start(lead));
-    return txn__sweep_start(lead);
+    return txn__horizons_start(lead);
 }
 
 static CH_WAITS void serve_term(struct txn__shard *shard)

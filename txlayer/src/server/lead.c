@@ -115,6 +115,7 @@ static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__
         if (w % TXN__LOOK_ROWS == TXN__LOOK_ROWS - 1)
             ch_yield_if_long();
     }
+    txn__horizons_changed(lead, txn->database, txn->timestamp);
     if (puts && lead->records_changes)
         txn__changes_add(&lead->changes, txn->database);
     base_buf_free(&key);
@@ -161,6 +162,7 @@ void txn__lead_unref(struct txn__lead *lead)
     txn__conflict_free(lead->conflict);
     txn__rows_free(lead->rows);
     txn__gaps_free(lead->gaps);
+    txn__horizons_free(lead);
     txn__changes_free(&lead->changes);
     base_status_free(&lead->why);
     base_status_free(&lead->full);

@@ -177,6 +177,9 @@ struct txn__lead {
     uint64_t commits_of[TXN__ZONES_MAX];
     struct ch_cond commit_cond; /* the committer has work, or a stamper */
 
+    struct txn__collected *collected; /* the databases that horizons.c knows, by name */
+    bool sweeps;                      /* the data table takes no horizons */
+
     struct txn__place place;   /* in shard->unwritten: what is before it is in the data table */
     struct ch_cond apply_cond; /* there are decided batches */
     struct ch_cond applied;    /* the data table has more rows, or the term is over */
@@ -383,6 +386,14 @@ struct base_status txn__lock(struct txn__lead *lead,
 void txn__unlock(struct txn__lead *lead, struct base_bytes locker);
 /* Whether a commit must give way to lockers (README.md, K5). */
 bool txn__lock_refuses(struct txn__lead *lead, const struct txn__op *op, struct base_arena *arena);
+
+/* ---- horizons.c ---- */
+struct base_status txn__horizons_start(struct txn__lead *lead) BASE_MUST_CHECK;
+void txn__horizons_changed(struct txn__lead *lead, struct base_bytes name, uint64_t timestamp);
+void txn__horizons_free(struct txn__lead *lead);
+/* TXN__LACKING: the zone is incomplete for one of the database's owners. */
+struct base_status txn__horizon_find(struct txn__lead *lead, struct base_bytes database,
+                                     struct txn__horizon *found) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- sweep.c ---- */
 struct base_status txn__sweep_start(struct txn__lead *lead) BASE_MUST_CHECK;

@@ -36,7 +36,7 @@ static const struct ch_config_key keys[] = {
               "size of the Raft log that is kept for an unreachable zone; a zone that falls "
               "further behind must copy the data"),
     CH_CONFIG(txn__config, sweep_every, "sweep-every", CH_CONFIG_DURATION, "600s",
-              "pause between rounds of MVCC garbage collection"),
+              "longest pause between a database's turns of MVCC garbage collection"),
     CH_CONFIG(txn__config, sweep_behind, "sweep-behind", CH_CONFIG_DURATION, "60s",
               "how long after --retention old versions are deleted; less than the default is safe "
               "only in tests"),

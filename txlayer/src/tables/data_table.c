@@ -123,10 +123,13 @@ struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
                                       .keys = rows,
                                       .bulk = bulk };
     read.bytes = bytes_max;
+    read.tombstones_from_us = read.before_us;
     for (size_t i = 0; i < count; i++) {
         txn__key_split(keys[i], &row, &qualifier);
         if (!read.key_count || !base_bytes_eq(row, rows[read.key_count - 1]))
             rows[read.key_count++] = row;
+        if (row.len == TXN__ROW_KEY_MAX) /* its row may have other cells */
+            read.tombstones_from_us = 0;
         read.bytes += keys[i].len + ROW_BYTES;
         seen[i] = (struct txn__seen){ 0 };
     }
@@ -191,6 +194,7 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
         .rows_max = range->rows_max + SCAN_ROWS_SPARE,
         .bytes = range->bytes_max + range->rows_max * ROW_BYTES,
         .bulk = range->bulk,
+        .tombstones_from_us = range->deletes_from ? cell_time_after(range->deletes_from - 1) : 0,
     };
     struct base_status status =
         tab_snapshot_rows(tables->client, &read, deadline, on_scan_row, &scanner);
@@ -210,7 +214,8 @@ struct base_status txn__data_count(struct txn__tables *tables, const struct txn_
                                             .start = range->from,
                                             .end = range->to,
                                             .rows_max = range->found_max,
-                                            .bulk = true };
+                                            .bulk = true,
+                                            .tombstones_from_us = INT64_MAX };
     struct tab_count counted;
     *count = 0;
     *reached = range->from;
@@ -266,6 +271,24 @@ struct base_status txn__data_previous_database(struct txn__tables *tables, struc
                                                struct base_bytes *name)
 {
     return database_beyond(tables, before, true, deadline, arena, name);
+}
+
+struct base_status txn__data_set_horizon(struct txn__tables *tables, struct base_bytes database,
+                                         const struct txn__horizon *horizon,
+                                         struct tab_collected *collected)
+{
+    struct base_buf prefix = { 0 };
+    txn__full_key(database, BASE_BYTES_EMPTY, &prefix);
+    const struct tab_horizon told = { .table = tables->data_name,
+                                      .prefix = base_buf_bytes(&prefix),
+                                      .floor_us = cell_time_after(horizon->floor),
+                                      .horizon_us = cell_time_after(horizon->horizon),
+                                      .overdue_us = cell_time_after(horizon->overdue),
+                                      .lasting = horizon->lasting };
+    struct base_status status =
+        tab_set_horizon(tables->client, &told, TXN__TABLE_CALL_MS * CH_MS, collected);
+    base_buf_free(&prefix);
+    return base_status_wrap(status, "set the horizon");
 }
 
 struct garbage_finder {

@@ -17,7 +17,7 @@
 #include "chassis/env.h"
 #include "memory/entry.h"
 #include "memory/merge.h"
-#include "tablet/tablet.h"
+#include "tablet/versions.h"
 
 enum {
     TXN__ROW_KEY_MAX = 4000, /* of a full key in the row key; the rest is the column's qualifier */
@@ -77,6 +77,7 @@ struct txn__data_range {
     uint64_t timestamp;
     size_t rows_max, found_max, bytes_max;
     ch_time until;
+    uint64_t deletes_from; /* deletes before it may be left out; 0: none is */
 };
 struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__data_range *range,
                                   ch_time deadline, struct base_arena *arena,
@@ -106,6 +107,15 @@ struct txn__newest {
 };
 struct base_status txn__data_newest(struct txn__tables *tables, struct base_bytes database,
                                     struct txn__newest *newest) CH_WAITS BASE_MUST_CHECK;
+/* Lets the table collect a database's old versions by itself, as tablet/versions.h describes. These
+ * are commit timestamps, and reads at the horizon stay exact. */
+struct txn__horizon {
+    uint64_t floor, horizon, overdue;
+    bool lasting;
+};
+struct base_status txn__data_set_horizon(struct txn__tables *tables, struct base_bytes database,
+                                         const struct txn__horizon *horizon,
+                                         struct tab_collected *collected) CH_WAITS BASE_MUST_CHECK;
 /* Finds what to prune in the table rows [from, to): keys that have, at or below `horizon`, more
  * than one version or a delete as the newest. It stops at rows_max rows, at about bytes_max bytes
  * of keys, at TXN__MUTATIONS_MAX finds, and `time_max` after the first row has come. A read that

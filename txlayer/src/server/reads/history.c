@@ -50,9 +50,12 @@ struct base_status txn__history_at(struct txn__lead *lead, struct base_bytes dat
     struct base_status status = lead->closed ? txn__lead_gone(lead) : BASE_STATUS_OK;
     struct txn__seen row = { 0 };
     size_t got;
-    if (!base_failed(status) && !txn__rows_get(lead->rows, key, at, reading.since, &row)) /* R3 */
+    if (!base_failed(status) && !txn__rows_get(lead->rows, key, at, reading.since, &row)) { /* R3 */
         status = txn__data_get(lead->shard->tables, at, &key, 1, TXN_VALUE_MAX, false, deadline,
                                &arena, &row, &got);
+        if (!base_failed(status) && !lead->closed)
+            txn__rows_fill(lead->rows, key, at, &row);
+    }
     *history = history_of(&row, usual_us(lead), at);
     base_arena_free(&arena);
     return status;

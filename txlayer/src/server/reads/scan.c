@@ -221,7 +221,8 @@ static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_aren
             lacking + (scan->spare ? scan->spare : few(lacking) + likely_dead(scan, lacking)),
         .found_max = lacking + (scan->found_spare ? scan->found_spare : few(lacking)),
         .bytes_max = scan->page.byte_max - scan->page.bytes,
-        .until = scan->until
+        .until = scan->until,
+        .deletes_from = recent.count ? 0 : scan->timestamp + 1
     };
     struct txn__table_row *rows;
     BASE_TRY(txn__data_scan(scan->lead->shard->tables, &range, scan->deadline, scratch, &rows,

@@ -1,12 +1,11 @@
-/* sweep.c: removes old versions from the data table, slowly and for ever.
+/* sweep.c: removes old versions from a data table that takes no horizons (horizons.c), such as one
+ * of another Bigtable service. It reads all rows, slowly and for ever.
  *
- * The tablet layer's own garbage collection cannot do this. "Older than an hour" drops the newest
+ * Bigtable's own garbage rules cannot do this. "Older than an hour" drops the newest
  * version of a row that was not written for an hour. "Older than an hour and not the newest" drops
  * the version that a read 30 minutes ago needs when the row was written 10 minutes ago. What may go
  * is every version below the newest one at or below the horizon, and that one too when it is a
- * delete (README.md, invariants G1 to G3). Each database has its own horizon: the earliest
- * timestamp that could be read (history.c) a minute before the data table's newest. Timestamps only
- * grow, so it never passes what a later leader still serves.
+ * delete (README.md, invariants G1 to G3).
  *
  * In a round each database has one turn, which ends early when it has lasted --sweep-every or its
  * steps keep failing (G8). Notes in the data table say where such a database goes on, and how far a
@@ -40,12 +39,12 @@ enum {
 
 struct sweep {
     struct txn__lead *lead;
-    char name[32];            /* of its trouble, and of the round's note */
-    struct base_buf database; /* whose turn it is, or was last; empty: between two rounds */
-    struct base_buf cursor;   /* its row to go on from; empty: the database is done */
-    struct base_buf stalled;  /* the database that the trouble is about, UNKNOWN, or empty */
-    struct base_buf reached;  /* going backwards: the last database of the way forwards */
-    uint64_t written; /* of a spread database: all owners have written up to here; 0: not asked */
+    char name[32];             /* of its trouble, and of the round's note */
+    struct base_buf database;  /* whose turn it is, or was last; empty: between two rounds */
+    struct base_buf cursor;    /* its row to go on from; empty: the database is done */
+    struct base_buf stalled;   /* the database that the trouble is about, UNKNOWN, or empty */
+    struct base_buf reached;   /* going backwards: the last database of the way forwards */
+    struct txn__horizon found; /* at the beginning of the turn; all zeros: not yet */
     ch_time turn_end, note_at;
     int failures; /* in a row; fewer than TRIES */
     bool resumed, in_turn, backwards, much;
@@ -143,40 +142,21 @@ static CH_WAITS struct base_status next_turn(struct sweep *sweep, struct base_ar
     sweep->cursor_noted = noted.len > 0;
     sweep->in_turn = own;
     sweep->turn_end = ch_in(shard->env, shard->config->sweep_every);
-    sweep->written = 0;
+    sweep->found = (struct txn__horizon){ 0 };
     return BASE_STATUS_OK;
 }
 
-/* Lowers *at to what all owners of a spread database have written (G7). */
-static CH_WAITS struct base_status ask_owners(struct sweep *sweep, struct txn__lane *lane,
-                                              uint64_t *at)
-{
-    if (!sweep->written) {
-        uint64_t since = 0;
-        BASE_TRY(txn__recent_await(lane, *at, TXN__WANT(LOGGED), call_deadline(sweep), &since));
-        sweep->written = *at;
-    }
-    *at = sweep->written;
-    return BASE_STATUS_OK;
-}
-
-/* Removes from the database's next rows what could no longer be read at the timestamp `at`. */
-static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at, size_t rows,
+static CH_WAITS struct base_status prune_some(struct sweep *sweep, size_t rows,
                                               struct base_arena *arena)
 {
     struct txn__lead *lead = sweep->lead;
     struct base_bytes database = base_buf_bytes(&sweep->database);
-    struct txn_history history;
     struct txn__garbage_page page;
-    uint64_t held;
-    struct txn__lane *lane = txn__lane_if_spread(lead, database);
-    if (lane)
-        BASE_TRY(ask_owners(sweep, lane, &at));
-    BASE_TRY(txn__holds_oldest(lead->shard, &held)); /* G5 */
-    BASE_TRY(txn__history_at(lead, database, MIN(at, held), call_deadline(sweep), &history));
+    if (!sweep->found.horizon)
+        BASE_TRY(txn__horizon_find(lead, database, &sweep->found));
     struct txn__garbage_range range = { .from = base_buf_bytes(&sweep->cursor),
                                         .to = txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
-                                        .horizon = history.earliest,
+                                        .horizon = sweep->found.horizon,
                                         .rows_max = rows,
                                         .bytes_max = TXN__PAGE_BYTES,
                                         .time_max = STEP_MS * CH_MS };
@@ -197,14 +177,6 @@ static CH_WAITS struct base_status prune_some(struct sweep *sweep, uint64_t at, 
 }
 
 /* ---- rounds ---- */
-
-/* The data table has everything up to this timestamp. While no commit comes, it grows all the same:
- * else deleted rows would fill the disks until somebody writes, who may have to wait for room. */
-static uint64_t written_up_to(const struct txn__shard *shard)
-{
-    return !shard->unwritten && shard->closed > shard->written_timestamp ? shard->closed
-                                                                         : shard->written_timestamp;
-}
 
 static ch_time at_most(const struct sweep *sweep, int seconds)
 {
@@ -274,7 +246,7 @@ static ch_time step_failed(struct sweep *sweep, const struct base_status *status
     return FAILED_S * CH_S;
 }
 
-static CH_WAITS struct base_status work(struct sweep *sweep, uint64_t at, struct base_arena *arena)
+static CH_WAITS struct base_status work(struct sweep *sweep, struct base_arena *arena)
 {
     /* Small steps would not keep up with the writers that make much garbage. */
     size_t rows = sweep->much ? TXN__SWEEP_ROWS : ch_background_rows(TXN__SWEEP_ROWS);
@@ -285,7 +257,7 @@ static CH_WAITS struct base_status work(struct sweep *sweep, uint64_t at, struct
         base_status_drop(note_progress(sweep, arena)); /* only the next term would miss it */
         sweep->note_at = ch_in(sweep->lead->env, NOTE_S * CH_S);
     }
-    return sweep->in_turn ? prune_some(sweep, at, rows, arena) : next_turn(sweep, arena);
+    return sweep->in_turn ? prune_some(sweep, rows, arena) : next_turn(sweep, arena);
 }
 
 /* Returns how long to rest. */
@@ -293,14 +265,14 @@ static CH_WAITS ch_time step(struct sweep *sweep)
 {
     struct txn__lead *lead = sweep->lead;
     const struct txn__zone *zone = txn__shard_zone(lead->shard);
-    uint64_t written = written_up_to(lead->shard),
-             behind = (uint64_t)(lead->shard->config->sweep_behind / CH_US);
     struct base_arena arena = { 0 };
     ch_time begun = ch_now(lead->env);
     bool first = !sweep->resumed;
-    if (lead->closed || written <= behind || !zone || !zone->complete)
+    if (!lead->sweeps)
+        ch_trouble_over(lead->env, sweep->name);
+    if (lead->closed || !lead->sweeps || !zone || !zone->complete)
         return at_most(sweep, SOON_S);
-    struct base_status status = work(sweep, written - behind, &arena);
+    struct base_status status = work(sweep, &arena);
     base_arena_free(&arena);
     if (base_failed(status)) {
         ch_time pause = lead->closed ? 0 : step_failed(sweep, &status);
@@ -340,7 +312,5 @@ static void run_sweep(void *arg)
 
 struct base_status txn__sweep_start(struct txn__lead *lead)
 {
-    return lead->shard->config->sweep_off
-               ? BASE_STATUS_OK
-               : ch_gate_spawn(&lead->gate, "txn sweep", run_sweep, lead);
+    return ch_gate_spawn(&lead->gate, "txn sweep", run_sweep, lead);
 }
