@@ -30,7 +30,7 @@ static void trial_init(struct trial *trial, const struct tab_history *history,
     *merging = (struct tab_merging){ { trial->inputs }, { trial->others }, history->horizons };
     for (size_t i = 0; i < history->tidy->count; i++) {
         struct tab_sources *side = plan->taken[i] ? &merging->inputs : &merging->others;
-        side->all[side->count++] = tab_marks_of(history->tidy->files[i].meta);
+        side->all[side->count++] = tab_file_marks(history->tidy->files[i].meta);
     }
     for (size_t i = 0; i < history->memtables.count; i++)
         trial->others[merging->others.count++] = history->memtables.all[i];
@@ -163,7 +163,7 @@ static struct tab_tidy_plan plan_partly_expired(const struct tab_history *histor
 static bool has_late(const struct tab_history *history, struct tab_sources sources)
 {
     for (size_t i = 0; i < history->tidy->count; i++) {
-        const tab_marks *marks = tab_marks_of(history->tidy->files[i].meta);
+        const tab_marks *marks = tab_file_marks(history->tidy->files[i].meta);
         for (size_t m = 0; marks->history && m < marks->n_named; m++)
             if (tab_is_late(sources, (struct tab_sources){ &marks, 1 },
                             ch_bytes_of(marks->named[m]->prefix)))
@@ -312,7 +312,7 @@ uint64_t tab_history_overdue(const struct tab_tidy *tidy, struct base_bytes pref
 {
     double bytes = 0, all = 0;
     for (const struct tab_tidy_file *file = tidy->files; file < tidy->files + tidy->count; file++) {
-        const tab_mark *mark = tab_mark_find(tab_marks_of(file->meta), prefix);
+        const tab_mark *mark = tab_mark_find(tab_file_marks(file->meta), prefix);
         all += (double)file->own_bytes;
         if (mark->prefix.len && (!tab_is_history(file->meta) || mark->last_death_us < before_us))
             bytes += died_before(mark, before_us) * stored_bytes(file, mark, 0);

@@ -42,7 +42,7 @@ static int64_t at_most(int64_t limit_us, int64_t time_us)
 
 /* ---- one source ---- */
 
-const tab_marks *tab_marks_of(const Strata__Tablet__V1__SstableMeta *file)
+const tab_marks *tab_file_marks(const Strata__Tablet__V1__SstableMeta *file)
 {
     return file->marks ? file->marks : &UNKNOWN;
 }

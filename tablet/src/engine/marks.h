@@ -34,7 +34,7 @@ struct base_bytes tab_key_prefix(struct base_bytes key);
 /* ---- one source ---- */
 
 /* Never NULL (H4). */
-const tab_marks *tab_marks_of(const Strata__Tablet__V1__SstableMeta *file);
+const tab_marks *tab_file_marks(const Strata__Tablet__V1__SstableMeta *file);
 /* The prefix's own mark, or else that of the unnamed ones. Never NULL. */
 const tab_mark *tab_mark_find(const tab_marks *marks, struct base_bytes prefix);
 void tab_mark_join(tab_mark *sum, const tab_mark *part);

@@ -12,7 +12,7 @@ void tab_versions_init(struct tab_versions *versions, const Strata__Tablet__V1__
     const Strata__Tablet__V1__Rewrite__Versions *told = job->versions;
     const tab_marks **inputs = BASE_NEW_ARRAY(arena, const tab_marks *, job->n_files);
     for (size_t i = 0; i < job->n_files; i++)
-        inputs[i] = tab_marks_of(job->files[i]);
+        inputs[i] = tab_file_marks(job->files[i]);
     *versions = (struct tab_versions){ job, files, arena };
     versions->merging.inputs = (struct tab_sources){ inputs, job->n_files };
     versions->merging.others =

@@ -92,7 +92,7 @@ int64_t tab_view_skip_before(const struct tab_view *view, struct base_bytes pref
     const tab_marks *all[TAB_MEMTABLES_MAX + TAB_FILES_MAX];
     struct tab_sources sources = memtables_of(view, all);
     for (size_t i = 0; i < view->file_count; i++)
-        all[sources.count++] = tab_marks_of(view->files[i]->meta);
+        all[sources.count++] = tab_file_marks(view->files[i]->meta);
     return tab_skip_before(sources, prefix, limit_us);
 }
 
@@ -132,7 +132,7 @@ void tab_job_add_versions(const struct tab_tablet *tablet, Strata__Tablet__V1__R
         add_other(job->versions, tab_memtable_marks(view->memtables[i]), arena);
     for (size_t i = 0; i < view->file_count; i++)
         if (!tab_job_has_file(job, view->files[i]->meta))
-            add_other(job->versions, tab_marks_of(view->files[i]->meta), arena);
+            add_other(job->versions, tab_file_marks(view->files[i]->meta), arena);
     add_horizons(tablet, job->versions, arena);
 }
 
