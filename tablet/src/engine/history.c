@@ -20,7 +20,7 @@ static const struct tab_tidy_plan NOTHING;
 /* A merge that is being considered. */
 struct trial {
     struct tab_merging merging;
-    const tab_marks *inputs[TAB_FILES_MAX], *others[2 * TAB_FILES_MAX];
+    const tab_prefix_marks *inputs[TAB_FILES_MAX], *others[2 * TAB_FILES_MAX];
 };
 
 static void trial_init(struct trial *trial, const struct tab_history *history,
@@ -67,7 +67,7 @@ static int64_t oldest_s(const struct tab_tidy *tidy, const struct tab_tidy_plan 
 }
 
 /* The share that died before a time, if versions died at a steady rate. */
-static double died_before(const tab_mark *mark, int64_t time_us)
+static double died_before(const tab_prefix_mark *mark, int64_t time_us)
 {
     if (time_us <= mark->first_death_us)
         return 0;
@@ -76,7 +76,8 @@ static double died_before(const tab_mark *mark, int64_t time_us)
 }
 
 /* `row_bytes`: what a tombstone is taken to hide in another file. */
-static double stored_bytes(const struct tab_tidy_file *file, const tab_mark *mark, double row_bytes)
+static double stored_bytes(const struct tab_tidy_file *file, const tab_prefix_mark *mark,
+                           double row_bytes)
 {
     double own = (double)file->own_bytes;
     return own * (double)mark->dead_bytes / ((double)file->meta->marks->bytes + 1) +
@@ -86,11 +87,11 @@ static double stored_bytes(const struct tab_tidy_file *file, const tab_mark *mar
 /* ---- expired history ---- */
 
 /* How many of a history file's marks the merge would drop. */
-static size_t expired_marks(const struct trial *trial, const tab_marks *marks)
+static size_t expired_marks(const struct trial *trial, const tab_prefix_marks *marks)
 {
     size_t count = 0;
     for (size_t i = 0; i < marks->n_named; i++) {
-        const tab_mark *mark = marks->named[i];
+        const tab_prefix_mark *mark = marks->named[i];
         struct base_bytes prefix = ch_bytes_of(mark->prefix);
         const Strata__Tablet__V1__Horizon *told = tab_horizon_find(trial->merging.horizons, prefix);
         count += told && mark->last_death_us < told->horizon_us && /* the cheap test first */
@@ -127,7 +128,7 @@ static struct tab_tidy_plan only_expired(const struct tab_history *history,
  * mark has been expired for a part of its retention. */
 static bool waits_for_others(const struct tab_history *history, size_t at)
 {
-    const tab_marks *marks = history->tidy->files[at].meta->marks;
+    const tab_prefix_marks *marks = history->tidy->files[at].meta->marks;
     if (age_s(history->tidy, at) < TAB_SETTLED_S)
         return true;
     for (size_t i = 0; i < marks->n_named; i++) {
@@ -163,7 +164,7 @@ static struct tab_tidy_plan plan_partly_expired(const struct tab_history *histor
 static bool has_late(const struct tab_history *history, struct tab_sources sources)
 {
     for (size_t i = 0; i < history->tidy->count; i++) {
-        const tab_marks *marks = tab_file_marks(history->tidy->files[i].meta);
+        const tab_prefix_marks *marks = tab_file_marks(history->tidy->files[i].meta);
         for (size_t m = 0; marks->history && m < marks->n_named; m++)
             if (tab_is_late(sources, (struct tab_sources){ &marks, 1 },
                             ch_bytes_of(marks->named[m]->prefix)))
@@ -197,14 +198,14 @@ static double dead_bytes(const struct tab_tidy *tidy, const struct trial *trial,
                          double row_bytes)
 {
     const struct tab_tidy_file *file = &tidy->files[at];
-    const tab_marks *marks = file->meta->marks;
+    const tab_prefix_marks *marks = file->meta->marks;
     double bytes = 0;
     if (!marks)
         return (double)file->own_bytes;
     if (marks->unnamed && age_s(tidy, at) >= UNNAMED_S)
         bytes = stored_bytes(file, marks->unnamed, row_bytes);
     for (size_t i = 0; i < marks->n_named; i++) {
-        const tab_mark *mark = marks->named[i];
+        const tab_prefix_mark *mark = marks->named[i];
         if (!mark->dead_bytes)
             continue;
         struct tab_limits limits = tab_merging_limits(&trial->merging, ch_bytes_of(mark->prefix));
@@ -251,7 +252,7 @@ static size_t windows_of(const struct tab_tidy *tidy, uint32_t group, struct win
     size_t count = 0;
     for (size_t i = 0; i < tidy->count; i++) {
         const file_meta *file = tidy->files[i].meta;
-        tab_mark all = { 0 };
+        tab_prefix_mark all = { 0 };
         if (file->group != group || !tab_is_history(file))
             continue;
         for (size_t m = 0; m < file->marks->n_named; m++)
@@ -312,7 +313,7 @@ uint64_t tab_history_overdue(const struct tab_tidy *tidy, struct base_bytes pref
 {
     double bytes = 0, all = 0;
     for (const struct tab_tidy_file *file = tidy->files; file < tidy->files + tidy->count; file++) {
-        const tab_mark *mark = tab_mark_find(tab_file_marks(file->meta), prefix);
+        const tab_prefix_mark *mark = tab_mark_find(tab_file_marks(file->meta), prefix);
         all += (double)file->own_bytes;
         if (mark->prefix.len && (!tab_is_history(file->meta) || mark->last_death_us < before_us))
             bytes += died_before(mark, before_us) * stored_bytes(file, mark, 0);

@@ -9,13 +9,13 @@
  * another. That keeps them under about 1,500. */
 enum { MARKS_A_DOUBLING = 64 };
 
-static const tab_mark NO_MARK = STRATA__TABLET__V1__MARK__INIT;
-static const tab_mark ALL_UNMERGED = {
+static const tab_prefix_mark NO_MARK = STRATA__TABLET__V1__MARK__INIT;
+static const tab_prefix_mark ALL_UNMERGED = {
     .base = PROTOBUF_C_MESSAGE_INIT(&strata__tablet__v1__mark__descriptor), .unmerged_us = 1
 };
-static const tab_marks UNKNOWN = { .base = PROTOBUF_C_MESSAGE_INIT(
-                                       &strata__tablet__v1__marks__descriptor),
-                                   .unnamed = (tab_mark *)&ALL_UNMERGED };
+static const tab_prefix_marks UNKNOWN = { .base = PROTOBUF_C_MESSAGE_INIT(
+                                              &strata__tablet__v1__marks__descriptor),
+                                          .unnamed = (tab_prefix_mark *)&ALL_UNMERGED };
 
 struct base_bytes tab_row_prefix(struct base_bytes row)
 {
@@ -42,29 +42,30 @@ static int64_t at_most(int64_t limit_us, int64_t time_us)
 
 /* ---- one source ---- */
 
-const tab_marks *tab_file_marks(const Strata__Tablet__V1__SstableMeta *file)
+const tab_prefix_marks *tab_file_marks(const Strata__Tablet__V1__SstableMeta *file)
 {
     return file->marks ? file->marks : &UNKNOWN;
 }
 
-static tab_mark *find_named(const tab_marks *marks, struct base_bytes prefix, size_t *at)
+static tab_prefix_mark *find_named(const tab_prefix_marks *marks, struct base_bytes prefix,
+                                   size_t *at)
 {
-    tab_mark **all = marks->named;
+    tab_prefix_mark **all = marks->named;
     *at = BASE_SEARCH(i, marks->n_named, base_bytes_cmp(ch_bytes_of(all[i]->prefix), prefix) < 0);
     bool found = *at < marks->n_named && base_bytes_eq(ch_bytes_of(all[*at]->prefix), prefix);
     return found ? all[*at] : NULL;
 }
 
-const tab_mark *tab_mark_find(const tab_marks *marks, struct base_bytes prefix)
+const tab_prefix_mark *tab_mark_find(const tab_prefix_marks *marks, struct base_bytes prefix)
 {
     size_t at = 0;
-    const tab_mark *named = find_named(marks, prefix, &at);
+    const tab_prefix_mark *named = find_named(marks, prefix, &at);
     if (named)
         return named;
     return marks->unnamed ? marks->unnamed : &NO_MARK;
 }
 
-void tab_mark_join(tab_mark *sum, const tab_mark *part)
+void tab_mark_join(tab_prefix_mark *sum, const tab_prefix_mark *part)
 {
     sum->first_death_us = earlier(sum->first_death_us, part->first_death_us);
     sum->last_death_us = MAX(sum->last_death_us, part->last_death_us);
@@ -75,9 +76,10 @@ void tab_mark_join(tab_mark *sum, const tab_mark *part)
 }
 
 /* Gives up the name of the mark with the fewest dead bytes. False: that is the new one. */
-static bool make_room(tab_marks *marks, const tab_mark *mark, struct base_arena *arena)
+static bool make_room(tab_prefix_marks *marks, const tab_prefix_mark *mark,
+                      struct base_arena *arena)
 {
-    const tab_mark *least = mark;
+    const tab_prefix_mark *least = mark;
     size_t at = 0;
     for (size_t i = 0; least->dead_bytes && i < marks->n_named; i++) {
         if (marks->named[i]->dead_bytes < least->dead_bytes) {
@@ -91,22 +93,23 @@ static bool make_room(tab_marks *marks, const tab_mark *mark, struct base_arena 
     if (least == mark)
         return false;
     marks->n_named--;
-    memmove(&marks->named[at], &marks->named[at + 1], (marks->n_named - at) * sizeof(tab_mark *));
+    memmove(&marks->named[at], &marks->named[at + 1],
+            (marks->n_named - at) * sizeof(tab_prefix_mark *));
     return true;
 }
 
-void tab_marks_add(tab_marks *marks, const tab_mark *mark, struct base_arena *arena)
+void tab_marks_add(tab_prefix_marks *marks, const tab_prefix_mark *mark, struct base_arena *arena)
 {
     struct base_bytes prefix = ch_bytes_of(mark->prefix);
     size_t at = 0;
-    tab_mark *named = find_named(marks, prefix, &at);
+    tab_prefix_mark *named = find_named(marks, prefix, &at);
     if (!named) {
         if (!marks->history && marks->n_named == TAB_NAMED_MAX && !make_room(marks, mark, arena))
             return;
         find_named(marks, prefix, &at);
         BASE_GROW(arena, marks->named, marks->n_named);
         memmove(&marks->named[at + 1], &marks->named[at],
-                (marks->n_named++ - at) * sizeof(tab_mark *));
+                (marks->n_named++ - at) * sizeof(tab_prefix_mark *));
         named = marks->named[at] = base_arena_memdup(arena, &NO_MARK, sizeof(NO_MARK));
         named->prefix = ch_data_of(base_bytes_dup(arena, prefix));
     }
@@ -116,9 +119,9 @@ void tab_marks_add(tab_marks *marks, const tab_mark *mark, struct base_arena *ar
 /* ---- all sources of a tablet ---- */
 
 /* The prefix's marks in the history files, or in the other sources. */
-static tab_mark joined(struct tab_sources sources, bool history, struct base_bytes prefix)
+static tab_prefix_mark joined(struct tab_sources sources, bool history, struct base_bytes prefix)
 {
-    tab_mark sum = NO_MARK;
+    tab_prefix_mark sum = NO_MARK;
     for (size_t i = 0; i < sources.count; i++)
         if ((bool)sources.all[i]->history == history)
             tab_mark_join(&sum, tab_mark_find(sources.all[i], prefix));
@@ -133,7 +136,7 @@ int64_t tab_skip_before(struct tab_sources sources, struct base_bytes prefix, in
         for (size_t i = 0; i < sources.count; i++) {
             if (!sources.all[i]->history)
                 continue;
-            const tab_mark *mark = tab_mark_find(sources.all[i], prefix);
+            const tab_prefix_mark *mark = tab_mark_find(sources.all[i], prefix);
             if (mark->last_death_us >= bound_us) /* H2 */
                 bound_us = at_most(bound_us, mark->first_death_us);
         }
@@ -162,7 +165,7 @@ Strata__Tablet__V1__Horizon *tab_horizon_find(struct tab_horizons horizons,
     return found ? horizons.all[at] : NULL;
 }
 
-static int64_t oldest_unmerged(const tab_marks *marks)
+static int64_t oldest_unmerged(const tab_prefix_marks *marks)
 {
     int64_t oldest_us = marks->unnamed ? marks->unnamed->unmerged_us : 0;
     for (size_t i = 0; i < marks->n_named; i++)
@@ -182,7 +185,7 @@ void tab_merging_init(struct tab_merging *merging)
     for (size_t i = 0; i < merging->inputs.count; i++)
         history_inputs += merging->inputs.all[i]->history;
     for (size_t i = 0; i < merging->others.count; i++) {
-        const tab_marks *other = merging->others.all[i];
+        const tab_prefix_marks *other = merging->others.all[i];
         if (other->history) {
             history_files++;
             history_marks += other->n_named;
@@ -205,7 +208,7 @@ static bool is_worth_a_mark(const struct tab_merging *merging, struct base_bytes
     uint64_t bytes = 0;
     bool named = false;
     for (size_t i = 0, at = 0; i < merging->inputs.count; i++) {
-        const tab_mark *mark = find_named(merging->inputs.all[i], prefix, &at);
+        const tab_prefix_mark *mark = find_named(merging->inputs.all[i], prefix, &at);
         named |= mark != NULL;
         bytes += mark ? mark->dead_bytes : 0;
     }

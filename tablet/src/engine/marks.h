@@ -16,8 +16,8 @@ enum {
     TAB_HISTORY_FILES_MAX = 48, /* of a tablet; then nothing moves until they are merged */
 };
 
-typedef Strata__Tablet__V1__Mark tab_mark;
-typedef Strata__Tablet__V1__Marks tab_marks;
+typedef Strata__Tablet__V1__Mark tab_prefix_mark;
+typedef Strata__Tablet__V1__Marks tab_prefix_marks;
 
 static inline bool tab_is_tombstone(struct base_bytes value)
 {
@@ -34,18 +34,18 @@ struct base_bytes tab_key_prefix(struct base_bytes key);
 /* ---- one source ---- */
 
 /* Never NULL (H4). */
-const tab_marks *tab_file_marks(const Strata__Tablet__V1__SstableMeta *file);
+const tab_prefix_marks *tab_file_marks(const Strata__Tablet__V1__SstableMeta *file);
 /* The prefix's own mark, or else that of the unnamed ones. Never NULL. */
-const tab_mark *tab_mark_find(const tab_marks *marks, struct base_bytes prefix);
-void tab_mark_join(tab_mark *sum, const tab_mark *part);
+const tab_prefix_mark *tab_mark_find(const tab_prefix_marks *marks, struct base_bytes prefix);
+void tab_mark_join(tab_prefix_mark *sum, const tab_prefix_mark *part);
 /* Joins a copy to the mark of its prefix. The prefixes with the most dead bytes keep their names,
  * so a prefix that has any must be added only once. */
-void tab_marks_add(tab_marks *marks, const tab_mark *mark, struct base_arena *arena);
+void tab_marks_add(tab_prefix_marks *marks, const tab_prefix_mark *mark, struct base_arena *arena);
 
 /* ---- all sources of a tablet ---- */
 
 struct tab_sources {
-    const tab_marks **all;
+    const tab_prefix_marks **all;
     size_t count;
 };
 /* A read that needs nothing that died before `limit_us` may skip the history files whose last death

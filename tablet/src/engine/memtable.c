@@ -37,7 +37,7 @@ struct tab_memtable {
     uint32_t refs;
     uint64_t entries, seq_max, segment, round;
     uint64_t newest; /* the greatest number in a key */
-    tab_marks marks;
+    tab_prefix_marks marks;
 };
 
 static struct base_bytes node_key(const struct node *node)
@@ -163,7 +163,7 @@ void tab_memtable_put(struct tab_memtable *memtable, struct base_bytes key, stru
 
 void tab_memtable_mark(struct tab_memtable *memtable, struct base_bytes key)
 {
-    tab_mark mark = { .prefix = ch_data_of(tab_key_prefix(key)) };
+    tab_prefix_mark mark = { .prefix = ch_data_of(tab_key_prefix(key)) };
     struct tab_key parsed;
     if (!mark.prefix.len || !tab_key_parse(key, &parsed) || parsed.kind != TAB_CELL)
         return;
@@ -171,7 +171,7 @@ void tab_memtable_mark(struct tab_memtable *memtable, struct base_bytes key)
     tab_marks_add(&memtable->marks, &mark, &memtable->arena);
 }
 
-const tab_marks *tab_memtable_marks(const struct tab_memtable *memtable)
+const tab_prefix_marks *tab_memtable_marks(const struct tab_memtable *memtable)
 {
     return &memtable->marks;
 }

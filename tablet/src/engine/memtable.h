@@ -17,7 +17,7 @@ void tab_memtable_put(struct tab_memtable *memtable, struct base_bytes key,
                       struct base_bytes value);
 /* Follows each put in a versioned table, to keep the oldest timestamp of each prefix. */
 void tab_memtable_mark(struct tab_memtable *memtable, struct base_bytes key);
-const tab_marks *tab_memtable_marks(const struct tab_memtable *memtable);
+const tab_prefix_marks *tab_memtable_marks(const struct tab_memtable *memtable);
 /* Notes a record's number and log segment. A range deletion has no entries here, but its number
  * must be remembered. */
 void tab_memtable_note(struct tab_memtable *memtable, uint64_t seq, uint64_t segment);

@@ -23,7 +23,7 @@ struct place {
 struct output {
     struct place place;
     struct tab_sstable_writer *writer;
-    struct tab_marking marking;
+    struct tab_marks_builder marking;
 };
 
 struct work {
@@ -109,7 +109,8 @@ static CH_WAITS struct base_status put_entry(struct work *work, const struct tab
         work->outputs[i].marking.marks.history = history != 0;
     }
     if (work->job->versions)
-        tab_marking_add(&work->outputs[i].marking, &work->versions, at->key.len + at->value.len);
+        tab_marks_builder_add(&work->outputs[i].marking, &work->versions,
+                              at->key.len + at->value.len);
     work->written += at->key.len + at->value.len;
     return tab_sstable_add(work->outputs[i].writer, at, key, work->deadline);
 }
@@ -213,7 +214,7 @@ static CH_WAITS struct base_status finish(struct work *work, const struct tab_re
         meta->group = work->outputs[i].place.group;
         meta->in_memory = work->outputs[i].place.in_memory;
         if (work->job->versions)
-            meta->marks = tab_marking_finish(&work->outputs[i].marking, work->arena);
+            meta->marks = tab_marks_builder_finish(&work->outputs[i].marking, work->arena);
     }
     done->collected_rows = work->versions.dropped_rows;
     return BASE_STATUS_OK;

@@ -10,13 +10,13 @@ void tab_versions_init(struct tab_versions *versions, const Strata__Tablet__V1__
                        struct tab_iter *const *files, struct base_arena *arena)
 {
     const Strata__Tablet__V1__Rewrite__Versions *told = job->versions;
-    const tab_marks **inputs = BASE_NEW_ARRAY(arena, const tab_marks *, job->n_files);
+    const tab_prefix_marks **inputs = BASE_NEW_ARRAY(arena, const tab_prefix_marks *, job->n_files);
     for (size_t i = 0; i < job->n_files; i++)
         inputs[i] = tab_file_marks(job->files[i]);
     *versions = (struct tab_versions){ job, files, arena };
     versions->merging.inputs = (struct tab_sources){ inputs, job->n_files };
     versions->merging.others =
-        (struct tab_sources){ (const tab_marks **)told->others, told->n_others };
+        (struct tab_sources){ (const tab_prefix_marks **)told->others, told->n_others };
     versions->merging.horizons = (struct tab_horizons){ told->horizons, told->n_horizons };
     tab_merging_init(&versions->merging);
 }
@@ -34,7 +34,7 @@ static uint32_t take_history(struct tab_versions *versions, const struct tab_ite
     while (versions->files[i] != at)
         i++;
     const Strata__Tablet__V1__SstableMeta *file = versions->job->files[i];
-    const tab_mark *mark = tab_mark_find(file->marks, base_buf_bytes(&versions->prefix));
+    const tab_prefix_mark *mark = tab_mark_find(file->marks, base_buf_bytes(&versions->prefix));
     versions->cell.first_death_us = mark->first_death_us;
     versions->cell.last_death_us = mark->last_death_us;
     return file->group;
@@ -44,7 +44,7 @@ static uint32_t take_current(struct tab_versions *versions, const struct tab_ite
                              int64_t successor_us)
 {
     const struct tab_limits *limits = &versions->limits;
-    tab_mark *cell = &versions->cell;
+    tab_prefix_mark *cell = &versions->cell;
     bool tombstone = tab_is_tombstone(at->value);
     int64_t death_us = tombstone ? versions->timestamp_us : successor_us;
     cell->first_death_us = cell->last_death_us = death_us;
@@ -61,8 +61,8 @@ bool tab_versions_take(struct tab_versions *versions, const struct tab_iter *at,
                        const struct tab_key *key, uint32_t *history)
 {
     struct base_bytes prefix = tab_key_prefix(at->key);
-    tab_mark *cell = &versions->cell;
-    *cell = (tab_mark){ 0 };
+    tab_prefix_mark *cell = &versions->cell;
+    *cell = (tab_prefix_mark){ 0 };
     *history = 0;
     if (key->kind != TAB_CELL || key->family_id == TAB_TOKENS || !prefix.len)
         return true;
@@ -89,18 +89,19 @@ bool tab_versions_take(struct tab_versions *versions, const struct tab_iter *at,
 
 /* ---- the marks of a new file ---- */
 
-static void end_prefix(struct tab_marking *marking, struct base_arena *arena)
+static void end_prefix(struct tab_marks_builder *marking, struct base_arena *arena)
 {
     if (marking->open.prefix.len)
         tab_marks_add(&marking->marks, &marking->open, arena);
-    marking->open = (tab_mark){ 0 };
+    marking->open = (tab_prefix_mark){ 0 };
 }
 
-void tab_marking_add(struct tab_marking *marking, const struct tab_versions *versions, size_t bytes)
+void tab_marks_builder_add(struct tab_marks_builder *marking, const struct tab_versions *versions,
+                           size_t bytes)
 {
-    const tab_mark *cell = &versions->cell;
+    const tab_prefix_mark *cell = &versions->cell;
     struct base_bytes prefix = base_buf_bytes(&versions->prefix);
-    tab_mark *open = &marking->open;
+    tab_prefix_mark *open = &marking->open;
     marking->marks.bytes += bytes;
     if (!cell->last_death_us && !cell->unmerged_us)
         return;
@@ -118,7 +119,8 @@ void tab_marking_add(struct tab_marking *marking, const struct tab_versions *ver
     marking->last_tombstone = cell->lone_tombstones ? versions->columns : 0;
 }
 
-tab_marks *tab_marking_finish(struct tab_marking *marking, struct base_arena *arena)
+tab_prefix_marks *tab_marks_builder_finish(struct tab_marks_builder *marking,
+                                           struct base_arena *arena)
 {
     end_prefix(marking, arena);
     marking->marks.base.descriptor = &strata__tablet__v1__marks__descriptor;

@@ -15,7 +15,7 @@ struct tab_versions {
     struct base_buf prefix, column; /* of the last cell */
     struct tab_limits limits;       /* of that prefix */
     int64_t timestamp_us;           /* of that cell */
-    tab_mark cell;                  /* what it adds to its file's mark */
+    tab_prefix_mark cell;           /* what it adds to its file's mark */
     uint64_t columns, last_dropped; /* columns are numbered from 1 */
     uint64_t dropped_rows;
 };
@@ -29,14 +29,15 @@ bool tab_versions_take(struct tab_versions *versions, const struct tab_iter *at,
                        const struct tab_key *key, uint32_t *history);
 
 /* The marks of one new file. Zeroed memory is an empty one. */
-struct tab_marking {
-    tab_marks marks;
-    tab_mark open;                      /* of the last prefix */
+struct tab_marks_builder {
+    tab_prefix_marks marks;
+    tab_prefix_mark open;               /* of the last prefix */
     uint64_t last_dead, last_tombstone; /* columns */
 };
 /* The entry that was taken last goes into this file. */
-void tab_marking_add(struct tab_marking *marking, const struct tab_versions *versions,
-                     size_t bytes);
-tab_marks *tab_marking_finish(struct tab_marking *marking, struct base_arena *arena);
+void tab_marks_builder_add(struct tab_marks_builder *marking, const struct tab_versions *versions,
+                           size_t bytes);
+tab_prefix_marks *tab_marks_builder_finish(struct tab_marks_builder *marking,
+                                           struct base_arena *arena);
 
 #endif

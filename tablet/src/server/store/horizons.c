@@ -79,7 +79,7 @@ void tab_horizons_free(struct tab_store *store)
 
 /* ---- a tablet's sources ---- */
 
-static struct tab_sources memtables_of(const struct tab_view *view, const tab_marks **all)
+static struct tab_sources memtables_of(const struct tab_view *view, const tab_prefix_marks **all)
 {
     for (size_t i = 0; i < view->memtable_count; i++)
         all[i] = tab_memtable_marks(view->memtables[i]);
@@ -89,18 +89,18 @@ static struct tab_sources memtables_of(const struct tab_view *view, const tab_ma
 int64_t tab_view_skip_before(const struct tab_view *view, struct base_bytes prefix,
                              int64_t limit_us)
 {
-    const tab_marks *all[TAB_MEMTABLES_MAX + TAB_FILES_MAX];
+    const tab_prefix_marks *all[TAB_MEMTABLES_MAX + TAB_FILES_MAX];
     struct tab_sources sources = memtables_of(view, all);
     for (size_t i = 0; i < view->file_count; i++)
         all[sources.count++] = tab_file_marks(view->files[i]->meta);
     return tab_skip_before(sources, prefix, limit_us);
 }
 
-static void add_other(Strata__Tablet__V1__Rewrite__Versions *versions, const tab_marks *marks,
-                      struct base_arena *arena)
+static void add_other(Strata__Tablet__V1__Rewrite__Versions *versions,
+                      const tab_prefix_marks *marks, struct base_arena *arena)
 {
     BASE_GROW(arena, versions->others, versions->n_others);
-    versions->others[versions->n_others++] = (tab_marks *)ch_proto_copy(&marks->base, arena);
+    versions->others[versions->n_others++] = (tab_prefix_marks *)ch_proto_copy(&marks->base, arena);
 }
 
 /* They are copies, because a later horizon is valid only with the memtables of that time (H3). */
@@ -139,14 +139,14 @@ void tab_job_add_versions(const struct tab_tablet *tablet, Strata__Tablet__V1__R
 struct tab_tidy_plan tab_tablet_history_plan(const struct tab_tablet *tablet,
                                              const struct tab_tidy *tidy)
 {
-    const tab_marks *all[TAB_MEMTABLES_MAX];
+    const tab_prefix_marks *all[TAB_MEMTABLES_MAX];
     struct tab_history history = { tidy, memtables_of(tablet->view, all), tab_horizons_of(tablet) };
     return history.horizons.count ? tab_history_plan(&history) : (struct tab_tidy_plan){ 0 };
 }
 
 bool tab_tablet_history_needs_flush(const struct tab_tablet *tablet)
 {
-    const tab_marks *all[TAB_MEMTABLES_MAX];
+    const tab_prefix_marks *all[TAB_MEMTABLES_MAX];
     struct tab_tidy tidy;
     uint64_t current = 0;
     if (!tab_tablet_may_flush(tablet) || !tab_horizons_of(tablet).count)

@@ -183,7 +183,7 @@ struct base_status tab__drop_files(struct tab_tablet *tablet, struct tab_sstable
                         "SSTables deleted without a compaction, because all in them had expired"),
              count);
     for (size_t i = 0; i < count; i++) {
-        const tab_marks *marks = tab_file_marks(files[i]->meta);
+        const tab_prefix_marks *marks = tab_file_marks(files[i]->meta);
         for (size_t m = 0; m < marks->n_named; m++)
             tablet->store->collected_rows += marks->named[m]->dead_rows;
         if (marks->history)
