@@ -7,7 +7,9 @@
  * lost connections, until SIGTERM. It then also prints an empty line when the first call has
  * ended. With --retry it repeats a call that met a conflict or an overload. With --gated it prints
  * an empty line after the warm-up, and waits for a byte of input both then and before it
- * disconnects, so that its parent can take readings. */
+ * disconnects, so that its parent can take readings. With --cold it has no warm-up. With --rate it
+ * starts so many calls a second, and a call's wait for a free place counts as latency. */
+#include <math.h>
 #include <signal.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -19,11 +21,13 @@ static const char USAGE[] =
     "bench_calls ADDRESS:PORT|postgresql://...|--watch|--check-export FILE [--postgres]\n"
     "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
     "  mixed|accounts-{transfer,stepwise,increment,upsert}|\n"
-    "  orders-{load,warm,lookup,query,ranked,update,count,sum,ycsb-a,ycsb-b,ycsb-e}]\n"
+    "  orders-{load,warm,lookup,query,ranked,update,count,sum,ycsb-a,ycsb-b,ycsb-e}|\n"
+    "  steady-{update,lookup,query,top,count,sum}|tasks-{finish,poll}|sessions-insert]\n"
     "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
     "[--outstanding 64] [--connections 1|--second ADDRESS:PORT] [--seconds 1] [--calls MAX]\n"
     "[--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] [--traced] [--flood] [--retry]\n"
-    "[--gated] [--accounts 2]\nRows are a multiple of 100. A value has 8 to 1000000 bytes.\n"
+    "[--gated] [--cold] [--rate N] [--accounts 2]\n"
+    "Rows are a multiple of 100. A value has 8 to 1000000 bytes.\n"
     "A transfer needs two accounts. Operations on accounts take neither --flood nor --retry.";
 
 enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100 };
@@ -31,6 +35,7 @@ enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100 };
  * writes them all, and enough that two calls rarely meet at one. */
 enum { SHARED_KEYS_PER_CALL = 8 };
 static const double WARM_UP_SHARE = 0.15; /* of --seconds and --calls */
+static const double POLL_RESOLUTION_S = 0.001;
 static const double RETRY_PAUSE_S = 0.05, RETRY_S_MAX = 3 * CALL_TIMEOUT_S;
 
 struct client {
@@ -55,7 +60,8 @@ struct load {
     long client_count;
     long outstanding; /* on each connection; with --second, on both together */
     long open;
-    bool flood, retries, gated;
+    bool flood, retries, gated, cold;
+    double rate; /* calls a second; 0: as many as the server answers */
     struct base_arena scratch;
     /* The rest belongs to one phase. */
     struct extent extent;
@@ -90,6 +96,19 @@ static bool has_turn(const struct client *client)
                                 client->started < client->partner->started + client->options.calls);
 }
 
+/* With --rate, when the next call is to start. */
+static double due_s(const struct load *load)
+{
+    return load->begin_s + (double)load->started / load->rate;
+}
+
+static int poll_ms(const struct load *load, double sent_s)
+{
+    if (load->rate == 0 || due_s(load) <= sent_s) /* an overdue call waits for a reply */
+        return POLL_MS;
+    return (int)fmin(POLL_MS, fmax(0, ceil((due_s(load) - bench_now_s()) * 1000)));
+}
+
 static bool next_call(void *arg, struct call *call)
 {
     struct client *client = arg;
@@ -100,8 +119,9 @@ static bool next_call(void *arg, struct call *call)
         call->retry_s = 0;
         return true;
     }
-    if (!goes_on(load) || !has_turn(client))
+    if (!goes_on(load) || !has_turn(client) || (load->rate > 0 && bench_now_s() < due_s(load)))
         return false;
+    double latest_s = load->rate > 0 ? due_s(load) + POLL_RESOLUTION_S : INFINITY;
     client->started++;
     load->started++;
     load->open++;
@@ -109,7 +129,7 @@ static bool next_call(void *arg, struct call *call)
     call->stage = load->extent.stage;
     load->workload.next(load->workload.self, call, position, &load->scratch);
     base_arena_reset(&load->scratch);
-    call->begun_s = bench_now_s();
+    call->begun_s = fmin(bench_now_s(), latest_s);
     return true;
 }
 
@@ -165,11 +185,12 @@ static double phase(struct load *load, struct extent extent)
         ch_histogram_free(load->latency_ns);
     load->latency_ns = ch_histogram_new();
     while (!terminated) {
+        double sent_s = bench_now_s();
         for (long i = 0; i < load->client_count; i++)
             load->transport->send(load->clients[i].connection, &sockets[i]);
         if (!load->open && !goes_on(load))
             break;
-        if (poll(sockets, (nfds_t)load->client_count, POLL_MS) > 0) {
+        if (poll(sockets, (nfds_t)load->client_count, poll_ms(load, sent_s)) > 0) {
             for (long i = 0; i < load->client_count; i++)
                 if (sockets[i].revents & ~POLLOUT)
                     load->transport->receive(load->clients[i].connection);
@@ -200,7 +221,7 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
     uint64_t complete = load->workload.calls;
     if (complete) {
         extent = (struct extent){ .calls_min = complete, .calls_max = complete };
-    } else if (!load->flood) {
+    } else if (!load->flood && !load->cold) {
         uint64_t shared_keys =
             load->clients->partner ? SHARED_KEYS_PER_CALL * load->outstanding : 0;
         phase(load,
@@ -280,7 +301,8 @@ static bool workload_open(struct load *load, struct base_arena *arena,
         work->in_order = true;
     }
     return operations_open(arena, work, &load->workload) ||
-           orders_open(arena, work, &load->workload);
+           orders_open(arena, work, &load->workload) || tasks_open(arena, work, &load->workload) ||
+           sessions_open(arena, work, &load->workload);
 }
 
 static bool within(long value, long min, long max)
@@ -320,12 +342,14 @@ int main(int argc, char **argv)
         { "--flood", .on = &load.flood },
         { "--retry", .on = &load.retries },
         { "--gated", .on = &load.gated },
+        { "--cold", .on = &load.cold },
+        { "--rate", .real = &load.rate },
         { "--postgres", .on = &work.postgres },
         { "--check-export", .text = &export },
         { NULL },
     };
     if (!bench_flags(argc, argv, flags, &options.target) || !(seconds > 0) || calls < 1 ||
-        watches + !!export + !!options.target != 1 ||
+        !(load.rate >= 0) || watches + !!export + !!options.target != 1 ||
         !within(load.outstanding, 1, OUTSTANDING_MAX) ||
         !within(load.client_count, 1, second ? 1 : CONNECTIONS_MAX) ||
         !within(work.rows, 1, WORKLOAD_ROWS_MAX) || work.rows % WORKLOAD_FILL_ROWS != 0 ||

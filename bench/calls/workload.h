@@ -5,7 +5,8 @@
 #include "connection.h"
 
 enum {
-    WORKLOAD_FILL_ROWS = 100, /* in one call of fill-entities or fill-rows */
+    WORKLOAD_FILL_ROWS = 100,  /* in one call of fill-entities or fill-rows */
+    WORKLOAD_COMMIT_ROWS = 20, /* in one call of steady-update or sessions-insert */
     WORKLOAD_ROWS_MAX = 100000000,
     WORKLOAD_VALUE_BYTES_MIN = 8,
     WORKLOAD_VALUE_BYTES_MAX = 1000000,
@@ -18,6 +19,12 @@ struct workload_options {
     long value_bytes, accounts;
     bool postgres;
 };
+
+/* A positive id for each number, scattered like the ids that Datastore allocates. */
+static inline int64_t workload_scattered_id(uint64_t number)
+{
+    return 1 + (int64_t)(number * 0x9e3779b97f4a7 % (1ULL << 52));
+}
 
 enum stage { STAGE_RUN, STAGE_RESET, STAGE_AUDIT };
 enum progress { PROGRESS_DONE, PROGRESS_CONTINUES, PROGRESS_GAVE_UP, PROGRESS_FAILED };
@@ -43,6 +50,10 @@ bool accounts_open(struct base_arena *arena, const struct workload_options *opti
                    struct workload *workload);
 bool orders_open(struct base_arena *arena, const struct workload_options *options,
                  struct workload *workload);
+bool tasks_open(struct base_arena *arena, const struct workload_options *options,
+                struct workload *workload);
+bool sessions_open(struct base_arena *arena, const struct workload_options *options,
+                   struct workload *workload);
 
 /* Fails unless the file has each order once, with the right content. */
 struct base_status orders_check_export(const struct workload_options *options, const char *path);

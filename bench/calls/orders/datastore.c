@@ -9,7 +9,7 @@ enum { PROPERTIES = 6, LINE_BYTES = 600 };
 
 static const struct ch_method *method_of(enum order_verb verb)
 {
-    if (verb == ORDER_PUT || verb == ORDER_UPDATE)
+    if (order_verb_writes(verb))
         return DS_METHOD(COMMIT);
     if (verb == ORDER_COUNT || verb == ORDER_SUM)
         return DS_METHOD(RUN_AGGREGATION_QUERY);
@@ -47,13 +47,31 @@ static void *commit_of(struct base_arena *arena, const char *project,
 }
 
 #define OF_KIND "'kind': [{'name': '" KIND "'}]"
-#define QUERY(property, op, value, rest)                                                   \
-    "{'projectId': '%s', 'query': {" OF_KIND ", 'filter': {'propertyFilter': {'property':" \
-    "{'name': '" property "'}, 'op': '" op "', 'value': " value "}}, " rest "}}"
+#define QUERY(filter, rest) \
+    "{'projectId': '%s', 'query': {" OF_KIND ", 'filter': " filter ", " rest "}}"
+#define BOTH(one, other) "{'compositeFilter': {'op': 'AND', 'filters': [" one ", " other "]}}"
 #define BY_TOTAL "{'property': {'name': 'total'}, 'direction': 'DESCENDING'}"
 #define KEY_VALUE                                       \
     "{'keyValue': {'partitionId': {'projectId': '%s'}," \
     "'path': [{'kind': '" KIND "', 'id': '%" PRId64 "'}]}}"
+#define FILTER(property, op, value) \
+    "{'propertyFilter': {'property': {'name': '" property "'}, 'op': '" op "', 'value': " value "}}"
+#define OF_CUSTOMER FILTER("customer", "EQUAL", "{'stringValue': '%s'}")
+#define KEY_BELOW FILTER("__key__", "LESS_THAN", KEY_VALUE)
+#define TOTAL_BELOW FILTER("total", "LESS_THAN", "{'integerValue': '%" PRId64 "'}")
+
+static void *aggregation_of(struct base_arena *arena, const char *project,
+                            const struct order_request *request)
+{
+    const char *filter =
+        request->bound ? base_arena_printf(arena, ", 'filter': " TOTAL_BELOW, request->bound) : "";
+    return ds_request(arena, method_of(request->verb),
+                      "{'projectId': '%s', 'aggregationQuery': {'nestedQuery': {" OF_KIND "%s},"
+                      "'aggregations': [{%s}]}}",
+                      project, filter,
+                      request->verb == ORDER_SUM ? "'sum': {'property': {'name': 'total'}}"
+                                                 : "'count': {}");
+}
 
 static void *message_of(struct base_arena *arena, const char *project,
                         const struct order_request *request)
@@ -68,21 +86,23 @@ static void *message_of(struct base_arena *arena, const char *project,
     }
     case ORDER_QUERY:
     case ORDER_RANKED:
-        return ds_request(arena, method,
-                          QUERY("customer", "EQUAL", "{'stringValue': '%s'}", "'order': [%s]"),
-                          project, order->customer, request->verb == ORDER_RANKED ? BY_TOTAL : "");
+        if (request->bound)
+            return ds_request(arena, method, QUERY(BOTH(OF_CUSTOMER, KEY_BELOW), "'order': []"),
+                              project, order->customer, project, request->bound);
+        return ds_request(arena, method, QUERY(OF_CUSTOMER, "'order': [%s]"), project,
+                          order->customer, request->verb == ORDER_RANKED ? BY_TOTAL : "");
     case ORDER_SCAN:
+        return ds_request(
+            arena, method,
+            QUERY(FILTER("__key__", "GREATER_THAN_OR_EQUAL", KEY_VALUE), "'limit': %zu"), project,
+            project, order->id, request->count);
+    case ORDER_TOP:
         return ds_request(arena, method,
-                          QUERY("__key__", "GREATER_THAN_OR_EQUAL", KEY_VALUE, "'limit': %zu"),
-                          project, project, order->id, request->count);
+                          QUERY(TOTAL_BELOW, "'order': [" BY_TOTAL "], 'limit': %zu"), project,
+                          request->bound, request->count);
     case ORDER_COUNT:
     case ORDER_SUM:
-        return ds_request(arena, method,
-                          "{'projectId': '%s', 'aggregationQuery': {'nestedQuery': {" OF_KIND "},"
-                          "'aggregations': [{%s}]}}",
-                          project,
-                          request->verb == ORDER_SUM ? "'sum': {'property': {'name': 'total'}}"
-                                                     : "'count': {}");
+        return aggregation_of(arena, project, request);
     default:
         return commit_of(arena, project, request);
     }

@@ -9,16 +9,21 @@
 #include <time.h>
 
 enum { CUSTOMER_ORDERS = 10, CITIES = 1000, TOTAL_MAX = 100000, LOAD_ORDERS = 500 };
+enum { TOP_ORDERS = 10 };
 enum { WARM_STRIDE = 10 }; /* fewer orders than an SSTable block or a page of PostgreSQL holds */
 static const uint64_t PRIME = 2654435761; /* multiplying by it permutes any smaller range */
 static const int64_t LOADED_US = 1600000000000000;
+/* A repriced order has an `updated` above REPRICED_US. Its total keeps its remainder by PRICE_STEP,
+ * so a sum can be checked beside writers. */
+static const int64_t REPRICED_US = 4000000000000000, PRICE_STEP = 1000;
 static const double ZIPF_EXPONENT = 0.99; /* YCSB's */
 
 static const struct mix {
     const char *name;
-    enum { UNIFORM, ZIPFIAN, EVERY_ORDER, EVERY_BLOCK } keys;
+    enum { UNIFORM, ZIPFIAN, EVERY_ORDER, EVERY_BLOCK, PERMUTED } keys;
     enum order_verb verb, other;
     int other_percent;
+    bool is_steady; /* its requests have a bound, and the orders may have been repriced */
 } MIXES[] = {
     { "orders-load", EVERY_ORDER, ORDER_PUT },
     { "orders-warm", EVERY_BLOCK, ORDER_QUERY },
@@ -33,6 +38,12 @@ static const struct mix {
     { "orders-ycsb-a", ZIPFIAN, ORDER_LOOKUP, ORDER_UPDATE, 50 },
     { "orders-ycsb-b", ZIPFIAN, ORDER_LOOKUP, ORDER_UPDATE, 5 },
     { "orders-ycsb-e", ZIPFIAN, ORDER_SCAN, ORDER_PUT, 5 },
+    { "steady-update", PERMUTED, ORDER_REPRICE },
+    { "steady-lookup", UNIFORM, ORDER_LOOKUP },
+    { "steady-query", UNIFORM, ORDER_QUERY, .is_steady = true },
+    { "steady-top", UNIFORM, ORDER_TOP, .is_steady = true },
+    { "steady-count", UNIFORM, ORDER_COUNT, .is_steady = true },
+    { "steady-sum", UNIFORM, ORDER_SUM, .is_steady = true },
     { NULL },
 };
 
@@ -73,6 +84,8 @@ struct order order_make(long rows, int64_t id, int64_t updated)
     uint64_t customer = customer_of((uint64_t)rows, (uint64_t)id - 1);
     uint64_t bits = hash(hash((uint64_t)id) + (uint64_t)updated);
     struct order order = { id, total_of(id), updated, STATUSES[bits % 4] };
+    if (updated > REPRICED_US)
+        order.total = (order.total + (int64_t)(hash(bits) % TOTAL_MAX) * PRICE_STEP) % TOTAL_MAX;
     snprintf(order.customer, sizeof(order.customer), "c%08" PRIu64, customer);
     snprintf(order.city, sizeof(order.city), "city %03" PRIu64, hash(customer) % CITIES);
     for (int i = 0; i < ORDER_NOTE_BYTES; i++) {
@@ -95,13 +108,17 @@ static uint64_t zipfian(struct orders *self, uint64_t rows)
 static void call_choose(struct orders *self, struct call *call, uint64_t *position)
 {
     const struct mix *mix = self->mix;
-    uint64_t rows = (uint64_t)self->options->rows, row, count = 1;
+    uint64_t rows = (uint64_t)self->options->rows, row,
+             count = mix->verb == ORDER_TOP ? TOP_ORDERS : 1;
     call->verb = nrand48(self->random) % 100 < mix->other_percent ? mix->other : mix->verb;
     if (mix->keys == EVERY_ORDER) {
         row = (*position)++ * LOAD_ORDERS;
         count = MIN(LOAD_ORDERS, rows - row);
     } else if (mix->keys == EVERY_BLOCK) {
         row = (*position)++ * WARM_STRIDE;
+    } else if (mix->keys == PERMUTED) {
+        count = WORKLOAD_COMMIT_ROWS;
+        row = ((uint64_t)self->options->first_row + (*position)++ * count) % rows;
     } else if (call->verb == ORDER_PUT) {
         row = rows + (*position)++;
     } else {
@@ -120,14 +137,20 @@ static void next(void *arg, struct call *call, uint64_t *position, struct base_a
 {
     struct orders *self = arg;
     call_choose(self, call, position);
-    size_t count = call->verb == ORDER_PUT ? call->count : 1;
+    size_t count = order_verb_writes(call->verb) ? call->count : 1;
     struct order *orders = BASE_NEW_ARRAY(scratch, struct order, count);
     for (size_t i = 0; i < count; i++) {
         int64_t id = (int64_t)(call->key + i);
         int64_t at = call->verb == ORDER_UPDATE ? self->begun_us + self->updates++ : LOADED_US + id;
+        if (call->verb == ORDER_REPRICE) {
+            id = 1 + (int64_t)((uint64_t)id * PRIME % (uint64_t)self->options->rows);
+            at = REPRICED_US + self->begun_us + self->updates++;
+        }
         orders[i] = order_make(self->options->rows, id, at);
     }
     struct order_request request = { call->verb, orders, call->count };
+    if (self->mix->is_steady)
+        request.bound = WORKLOAD_ROWS_MAX + 1 + nrand48(self->random);
     self->dialect->encode(self->options, &request, call, scratch);
 }
 
@@ -140,6 +163,8 @@ static bool belongs(const struct orders *self, const struct call *call, size_t p
         return false;
     if (call->verb == ORDER_LOOKUP || call->verb == ORDER_SCAN)
         return id == call->key + place;
+    if (call->verb == ORDER_TOP)
+        return place == 0 || (order[-1].total >= order->total && order[-1].id != order->id);
     if (customer_of(rows, id - 1) != customer_of(rows, call->key - 1))
         return false;
     if (place == 0)
@@ -157,13 +182,15 @@ static bool check(void *arg, const struct call *call, struct base_arena *scratch
     answer->number = 0;
     if (!self->dialect->decode(self->options->rows, call, answer, scratch))
         return false;
+    if (call->verb == ORDER_SUM && self->mix->is_steady)
+        return answer->number > 0 && answer->number % PRICE_STEP == self->sum % PRICE_STEP;
     if (call->verb == ORDER_COUNT || call->verb == ORDER_SUM)
         return answer->number == (call->verb == ORDER_SUM ? self->sum : self->options->rows);
     if (answer->number != (int64_t)call->count)
         return false;
     if (call->verb == ORDER_UPDATE)
         self->is_updated[call->key] = true;
-    if (call->verb == ORDER_UPDATE || call->verb == ORDER_PUT)
+    if (order_verb_writes(call->verb))
         return true;
     for (size_t i = 0; i < call->count; i++)
         if (!belongs(self, call, i))

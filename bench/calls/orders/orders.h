@@ -9,7 +9,7 @@
 enum { ORDER_NOTE_BYTES = 130, ORDER_WORD_BYTES = 24, ORDERS_IN_ANSWER_MAX = 100 };
 
 /* About 250 bytes as JSON. All but the note is indexed. An update changes `updated`, from which
- * the status and the note follow. */
+ * the status and the note follow. After ORDER_REPRICE the total follows from it too. */
 struct order {
     int64_t id, total, updated;
     const char *status;
@@ -20,20 +20,30 @@ struct order {
 struct order order_make(long rows, int64_t id, int64_t updated);
 
 enum order_verb {
-    ORDER_PUT,    /* inserts or replaces the orders */
-    ORDER_UPDATE, /* replaces one that exists */
+    ORDER_PUT,     /* inserts or replaces the orders */
+    ORDER_UPDATE,  /* replaces one that exists */
+    ORDER_REPRICE, /* replaces several that exist, with new totals */
     ORDER_LOOKUP,
     ORDER_QUERY,  /* for the orders of this one's customer, by id */
     ORDER_RANKED, /* the same by descending total and id, with or without the composite index */
     ORDER_SCAN,   /* `count` orders by id, from this one on */
+    ORDER_TOP,    /* the `count` orders with the highest totals */
     ORDER_COUNT,
     ORDER_SUM, /* of the totals */
 };
 
+static inline bool order_verb_writes(enum order_verb verb)
+{
+    return verb == ORDER_PUT || verb == ORDER_UPDATE || verb == ORDER_REPRICE;
+}
+
 struct order_request {
     enum order_verb verb;
-    const struct order *orders; /* one, or `count` for ORDER_PUT */
+    const struct order *orders; /* one, or `count` for ORDER_PUT and ORDER_REPRICE */
     size_t count;
+    /* Unless it is 0, a filter asks for totals below it, or with ORDER_QUERY for such ids. All
+     * orders pass. It differs from call to call, so that no cache of results has the answer. */
+    int64_t bound;
 };
 
 struct order_answer {

@@ -9,13 +9,19 @@ enum { DOCUMENT_BYTES = 400 };
 static const char *const STATEMENTS[] = {
     [ORDER_PUT] = "INSERT INTO orders SELECT key::bigint, value FROM jsonb_each($1)",
     [ORDER_UPDATE] = "UPDATE orders SET doc = $2 WHERE id = $1",
+    [ORDER_REPRICE] = "UPDATE orders SET doc = value FROM jsonb_each($1) WHERE id = key::bigint",
     [ORDER_LOOKUP] = "SELECT id, doc FROM orders WHERE id = $1",
     [ORDER_QUERY] = (OF_CUSTOMER "ORDER BY id"),
     [ORDER_RANKED] = (OF_CUSTOMER "ORDER BY (doc -> 'total')::bigint DESC, id DESC"),
     [ORDER_SCAN] = "SELECT id, doc FROM orders WHERE id >= $1 ORDER BY id LIMIT $2",
+    [ORDER_TOP] = "SELECT id, doc FROM orders ORDER BY (doc -> 'total')::bigint DESC LIMIT 10",
     [ORDER_COUNT] = "SELECT count(*) FROM orders",
     [ORDER_SUM] = "SELECT sum((doc -> 'total')::bigint) FROM orders",
 };
+#define TOTAL_BELOW " FROM orders WHERE (doc -> 'total')::bigint < $1"
+/* PostgreSQL has no cache of results, so the other statements leave out a request's bound. */
+static const char BOUNDED_COUNT[] = "SELECT count(*)" TOTAL_BELOW;
+static const char BOUNDED_SUM[] = "SELECT sum((doc -> 'total')::bigint)" TOTAL_BELOW;
 
 /* As PostgreSQL prints it, with the shorter keys first. */
 static const char *document_of(const struct order *order, char text[DOCUMENT_BYTES])
@@ -38,6 +44,7 @@ static void encode(const struct workload_options *options, const struct order_re
     base_buf_clear(out);
     switch (request->verb) {
     case ORDER_PUT:
+    case ORDER_REPRICE:
         for (size_t i = 0; i < request->count; i++)
             base_buf_printf(out, "%c\"%" PRId64 "\": %s", i ? ',' : '{', order[i].id,
                             document_of(&order[i], text));
@@ -55,6 +62,13 @@ static void encode(const struct workload_options *options, const struct order_re
         break;
     case ORDER_SCAN:
         base_buf_printf(out, "%" PRId64 "%c%zu", order->id, 0, request->count);
+        break;
+    case ORDER_COUNT:
+    case ORDER_SUM:
+        if (!request->bound)
+            return;
+        call->method = request->verb == ORDER_COUNT ? BOUNDED_COUNT : BOUNDED_SUM;
+        base_buf_printf(out, "%" PRId64, request->bound);
         break;
     default:
         return;
@@ -74,8 +88,7 @@ static bool decode(long rows, const struct call *call, struct order_answer *answ
                    struct base_arena *scratch)
 {
     const char *line = (const char *)call->reply.data;
-    if (call->verb == ORDER_PUT || call->verb == ORDER_UPDATE || call->verb == ORDER_COUNT ||
-        call->verb == ORDER_SUM) {
+    if (order_verb_writes(call->verb) || call->verb == ORDER_COUNT || call->verb == ORDER_SUM) {
         answer->number = strtoll(line, NULL, 10);
         return true;
     }
