@@ -31,8 +31,12 @@ function procEntry(pid, name, read = fs.readFileSync) {
 const allPids = () => fs.readdirSync('/proc').filter(name => /^\d+$/.test(name)).map(Number);
 const commandLine = pid => procEntry(pid, 'cmdline').split('\0');
 const workingDirectory = pid => procEntry(pid, 'cwd', fs.readlinkSync);
-// The resident memory since the process began. 0: it has exited.
-const peakMiB = pid => (/^VmHWM:\s*(\d+)/m.exec(procEntry(pid, 'status'))?.[1] ?? 0) / 1024;
+// 0: the process has exited.
+const memoryMiB = (pid, file, name) => (new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(procEntry(pid, file))?.[1] ?? 0) / 1024;
+// The resident memory since the process began.
+const peakMiB = pid => memoryMiB(pid, 'status', 'VmHWM');
+// Shared pages count once in a sum over processes.
+const proportionalMiB = pid => memoryMiB(pid, 'smaps_rollup', 'Pss');
 // An agent tells each task its limit. NaN: the process is no task.
 const limitMiB = pid => /(?:^|\0)STRATA_MEMORY_LIMIT=(\d+)/.exec(procEntry(pid, 'environ'))?.[1] / 2 ** 20;
 
@@ -67,4 +71,4 @@ function removeDirectory(dir) {
   else fs.rmSync(dir, { recursive: true, maxRetries: 5 });
 }
 
-module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, limitMiB, cpuSeconds, execute, signalAll, makeDirectory, removeDirectory };
+module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, execute, signalAll, makeDirectory, removeDirectory };

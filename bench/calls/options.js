@@ -22,6 +22,20 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
     --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
     --rounds 3, --seconds 3
+  --suites steady                 the orders while and after they are updated. It takes --generator, --cache-bytes, --postgres and these:
+    --phases beside,after,queue,sessions  or some; or long, in which every build has the short retention
+    --operations all                or some reads: lookup, query, top, count, sum, export
+    --pitr NAME,...                 the builds with point-in-time recovery. A DIR may take part under several names
+    --short NAME,...                the builds with the short retention
+    --retention 60                  that retention in seconds
+    --updates 10                    of each order. A list has a number for each build, and then PostgreSQL's
+    --write-rate 1000               updates a second, beside the reads and in the long run
+    --read-rate 100                 calls a second at the light rate
+    --wait 150                      seconds from the last write to the phase after
+    --tasks 2000,200000             the numbers of finished tasks at which the queue is polled
+    --session-seconds 20            of inserts
+    --long-seconds 1800, --idle-seconds 240, --interval 60
+    --rows 200000, --rounds 3, --seconds 1
 Without --suites, these choose what is measured:
   --operations empty,lookup,read  or all, or some of these:
                                     empty (a health check, only without TLS), lookup, query (20 entities by an index),
@@ -64,14 +78,21 @@ const WITHOUT_SUITES = {
   'flood-connections': '8', 'flood-outstanding': '256', 'flood-value-bytes': '100', 'flood-rows': '60000',
   'background-yield': '', 'quiet-operation': 'lookup',
 };
+const STEADY_NUMBERS = {
+  retention: '60', 'write-rate': '1000', 'read-rate': '100', wait: '150', 'session-seconds': '20', 'long-seconds': '1800',
+  'idle-seconds': '240', interval: '60',
+};
+const STEADY_LISTS = { phases: 'beside,after,queue,sessions', pitr: '', short: '', updates: '10', tasks: '2000,200000' };
+const ONLY_STEADY = { ...STEADY_NUMBERS, ...STEADY_LISTS }, STEADY_DEFAULTS = { rows: '200000', seconds: '1' };
 const DEFAULTS = {
-  ...WITHOUT_SUITES, suites: '', rounds: '5', seconds: '0.9', rows: '2000', 'value-bytes': '100', 'table-rows': '', 'table-value-bytes': '',
+  ...ONLY_STEADY, ...WITHOUT_SUITES, suites: '', rounds: '5', seconds: '0.9', rows: '2000', 'value-bytes': '100', 'table-rows': '', 'table-value-bytes': '',
   'cache-bytes': '', queryservers: '1', forwarded: 'no', resting: 'stopped', generator: '', postgres: 'yes', data: '',
 };
 const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
 // In the order in which they run: reads see the data as it was loaded, and no write maintains the index.
 const LARGE_OPERATIONS = new Map([
   ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'export', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'ranked']],
+  ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
@@ -84,6 +105,8 @@ const FORMS = {
   'flood-operation': 'empty|lookup|upsert|query', rounds: COUNT, seconds: '(?=.*[1-9])\\d*\\.?\\d+',
   rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
   queryservers: '1|2', forwarded: 'yes|no', postgres: 'yes|no', resting: 'stopped|running',
+  ...Object.fromEntries(Object.keys(STEADY_NUMBERS).map(name => [name, COUNT])),
+  phases: `long|${list(STEADY_LISTS.phases.split(','))}`, updates: list([COUNT]), tasks: list([`${COUNT}00`]),
 };
 
 function parseBuild(word) {
@@ -93,14 +116,27 @@ function parseBuild(word) {
   return { name: name ?? dir, programs };
 }
 
+function parseSteady(options) {
+  for (const name of Object.keys(STEADY_NUMBERS)) options[name] = Number(options[name]);
+  for (const name of Object.keys(STEADY_LISTS)) options[name] = options[name].split(',').filter(Boolean);
+  options.updates = options.updates.map(Number);
+  options.tasks = options.tasks.map(Number).sort((a, b) => a - b);
+  const unknown = [...options.pitr, ...options.short].find(name => !options.builds.some(build => build.name === name));
+  if (unknown) throw new Error(`no build has the name ${unknown}`);
+  if (options.data || options.sizes.length > 1) throw new Error('--suites steady takes one number of --rows, and no --data');
+}
+
 function parse() {
   const { values, positionals } = parseArgs({
     options: Object.fromEntries(Object.keys(DEFAULTS).map(name => [name, { type: 'string' }])), allowPositionals: true });
-  const large = LARGE_OPERATIONS.get(values.suites);
+  const large = LARGE_OPERATIONS.get(values.suites), isSteady = values.suites === 'steady';
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
-  const options = { ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...values, builds: positionals.map(parseBuild) };
+  const options = {
+    ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...isSteady && STEADY_DEFAULTS,
+    ...values, isSteady, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
-  const excluded = Object.keys(values).find(name => large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);
+  const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady
+    : large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);
   if (excluded) throw new Error(`--${excluded} ${options.suites ? `does not go with --suites ${options.suites}` : 'needs --suites'}`);
   options.reloads = options.operations.split(',').includes('load');
   if (options.suites === 'all') options.suites = SUITES.join();
@@ -118,6 +154,7 @@ function parse() {
     if (new Set(options.builds.map(build => build.name)).size < options.builds.length) throw new Error('give each build its own NAME');
   }
   for (const name of ['machines', 'rounds', 'seconds', 'rows', 'table-rows', 'cache-bytes', 'queryservers']) options[name] = Number(options[name]);
+  if (isSteady) parseSteady(options);
   options.forwarded = options.forwarded === 'yes';
   if (!options.builds.length) throw new Error('name at least one directory');
   options.generator ||= options.builds.map(build => `${build.programs}/bench_calls`).findLast(file => fs.existsSync(file));

@@ -72,4 +72,4 @@ async function measureCommand(side, command, defers) {
   return { done: 1, seconds: process.uptime() - begin.at, cpu_s: childrenSeconds() - before, ...await usedSince(side, begin, defers) };
 }
 
-module.exports = { settle, measureCalls, measureCommand };
+module.exports = { reading, usedSince, settle, measureCalls, measureCommand };

@@ -21,14 +21,13 @@ class LargeStrata {
     if (this.processes().length) throw new Error(`a cluster is running: stop it with STRATA_DIR=${this.data.work}/h1 strata down`);
   }
 
-  // MVCC garbage collection begins at a random time, and would add its cost to whatever is measured then.
-  // So would the deletion of the load's logs, if they stayed in the trash.
+  // If the load's logs stayed in the trash, their deletion would add its cost to a later measurement.
   attach(settings) {
     const bytes = options['cache-bytes'];
     this.cluster = new Cluster({ programs: this.build.programs, machines: MACHINES, dir: this.data.work });
     this.cluster.configure('blockmaster', this.data.isLoaded() ? {} : { 'trash-keep': '5s' });
     this.cluster.configure('tabletserver', { 'block-cache-bytes': bytes || 'auto', ...settings });
-    this.cluster.configure('txserver', { 'cache-bytes': Math.floor(bytes / 2) || 'auto', 'sweep-off': true });
+    this.cluster.configure('txserver', { 'cache-bytes': Math.floor(bytes / 2) || 'auto', ...this.txserverSettings });
   }
 
   async start() {

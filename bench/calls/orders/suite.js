@@ -157,4 +157,4 @@ async function runLarge() {
   await inTurns(sides, turn, true);
 }
 
-module.exports = { runLarge };
+module.exports = { runLarge, measureExport };

@@ -1,0 +1,113 @@
+// phases.js: what the suite steady measures at one side. suite.js decides when.
+'use strict';
+const { spawnSync } = require('child_process');
+const { setTimeout: sleep } = require('timers/promises');
+const { generatorArguments } = require('../generator');
+const { execute, proportionalMiB } = require('../host');
+const options = require('../options');
+const { reading, usedSince, measureCalls } = require('../orders/measure');
+const { measureExport } = require('../orders/suite');
+const { sum } = require('../report');
+const { record } = require('./report');
+
+const COMMIT_ROWS = 20, WRITERS = 8, READERS = 32, POLLS_MAX = 100, TTL_EVERY_S = 2, ENDLESS_S = 1e6;
+
+const flagsOf = (side, operation, flags) => side.flags({ operation, cold: true, retry: true, outstanding: 1, ...flags });
+const run = (side, operation, flags) => measureCalls(side, flagsOf(side, operation, flags));
+const runLightly = (side, read, flags) => run(side, `steady-${read}`, { outstanding: READERS, rate: options['read-rate'], ...flags });
+const cpuOf = result => sum(Object.values(result.kinds));
+const writerFlags = side => ({ outstanding: WRITERS, 'first-row': side.updates % side.rows });
+const commitRate = () => options['write-rate'] / COMMIT_ROWS;
+
+// Updates the orders in turn, and goes on where the side's last writers have stopped.
+async function update(side, flags) {
+  const result = await run(side, 'steady-update', { ...writerFlags(side), ...flags });
+  side.updates += result.done * COMMIT_ROWS;
+  return result;
+}
+
+// The cores that the servers use during a pause of the caller.
+async function watchCores(side, seconds) {
+  const begin = reading(side);
+  await sleep(seconds * 1000);
+  return cpuOf(await usedSince(side, begin)) / (process.uptime() - begin.at);
+}
+
+// The writers' CPU time is not subtracted, because it falls beside reads: their batches grow.
+async function measureRead(side, read) {
+  const light = ['lookup', 'query', 'top'].includes(read) ? await runLightly(side, read) : undefined;
+  const full = await (read === 'export' ? measureExport(side) : run(side, `steady-${read}`, { outstanding: light ? READERS : 1 }));
+  return {
+    'CPU, us': cpuOf(full) * 1e6 / full.done, 'time, us': full.seconds * 1e6 / full.done,
+    'light p50, us': light?.p50_us, 'light p99, us': light?.p99_us };
+}
+
+async function readRound(side, phase) {
+  for (const read of options.operations) record(side, `${phase} ${read}`, await measureRead(side, read));
+}
+
+async function readRounds(side, phase) {
+  const cached = side.cachedScans();
+  for (let round = 0; round < options.rounds; round++) await readRound(side, phase);
+  record(side, phase, { 'data, MiB': side.dataBytes() / 2 ** 20, 'scans from the cache of results': side.cachedScans() - cached });
+}
+
+async function readBesideWriters(side) {
+  const flags = flagsOf(side, 'steady-update', { ...writerFlags(side), rate: commitRate(), seconds: ENDLESS_S });
+  const begin = reading(side), writers = execute(options.generator, generatorArguments(flags));
+  const [{ stdout }] = await Promise.all([writers, readRounds(side, 'beside').finally(() => writers.child.kill())]);
+  const { done, seconds, p99_us } = JSON.parse(stdout);
+  side.besideCpuSeconds = cpuOf(await usedSince(side, begin));
+  record(side, 'writers beside the reads', { 'updates/s': done * COMMIT_ROWS / seconds, 'p99, us': p99_us });
+}
+
+async function queue(side) {
+  let finished = 0;
+  for (const tasks of options.tasks) {
+    const rows = Math.max(0, Math.ceil((tasks - finished) / 100) * 100);
+    if (rows) await run(side, 'tasks-finish', { 'first-row': finished, rows });
+    finished += rows;
+    for (let round = 0; round < options.rounds; round++) {
+      const before = side.rowsRead(), result = await run(side, 'tasks-poll', { 'first-row': finished, calls: POLLS_MAX });
+      finished += result.done;
+      record(side, `poll after ${tasks}`, {
+        'p50, us': result.p50_us, 'p99, us': result.p99_us, 'rows read': (side.rowsRead() - before) / result.done,
+        'CPU with two commits, us': cpuOf(result) * 1e6 / result.done });
+    }
+  }
+}
+
+// After the inserts, the deletion gets as much time again.
+async function sessions(side) {
+  await side.expireSessions(TTL_EVERY_S);
+  const { done, seconds } = await run(side, 'sessions-insert', { outstanding: WRITERS, seconds: options['session-seconds'] });
+  const inserted = done * COMMIT_ROWS, deleted = side.expired(), end = process.uptime();
+  while (side.expired() < inserted && process.uptime() < end + seconds) await sleep(500);
+  record(side, 'sessions', {
+    'inserts/s': inserted / seconds, 'deletions/s': deleted / seconds, 'deleted/inserted': deleted / inserted,
+    'seconds later': process.uptime() - end, 'left then': inserted - side.expired() });
+}
+
+// du fails if a file is deleted meanwhile, and still prints the sum.
+const sizesOf = side => ({
+  'data, MiB': side.dataBytes() / 2 ** 20,
+  'disk, MiB': parseInt(spawnSync('du', ['-sm', '--exclude=ballast', side.data.work]).stdout),
+  'memory, MiB': sum(side.processes().map(({ pid }) => proportionalMiB(pid))),
+});
+
+async function long(side) {
+  const seconds = options.interval;
+  for (let at = 0; at < options['long-seconds']; at += seconds) {
+    const [writes, lookup, top] = await Promise.all([
+      update(side, { rate: commitRate(), seconds }), ...['lookup', 'top'].map(read => runLightly(side, read, { seconds }))]);
+    record(side, 'long', {
+      seconds: at + seconds, 'updates/s': writes.done * COMMIT_ROWS / writes.seconds, cores: cpuOf(writes) / writes.seconds, ...sizesOf(side),
+      'commit p99, us': writes.p99_us, 'lookup p99, us': lookup.p99_us, 'top p99, us': top.p99_us });
+  }
+  for (let at = 0; at < options['idle-seconds']; at += seconds) {
+    const before = side.rowsRead(), cores = await watchCores(side, seconds);
+    record(side, 'idle', { seconds: at + seconds, 'rows read': side.rowsRead() - before, cores, ...sizesOf(side) });
+  }
+}
+
+module.exports = { COMMIT_ROWS, WRITERS, ENDLESS_S, run, cpuOf, update, readRound, readRounds, readBesideWriters, queue, sessions, long };
