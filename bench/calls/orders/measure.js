@@ -9,6 +9,7 @@ const { sum } = require('../report');
 const { KINDS } = require('./report');
 
 const WINDOW_S = Math.min(0.3, options.seconds), QUIET_CORES = 0.2, SETTLING_S_MAX = 1800;
+const REAPING_MS = 100; // a reading misses a session of PostgreSQL that is just exiting
 const BUSY_WINDOWS_MAX = 100; // on a slow host, even idle servers may never be quiet
 
 // The CPU time of an ended process passes to its parent, so none is lost.
@@ -67,9 +68,13 @@ async function measureCalls(side, flags, defers, finish) {
 
 // Returns a report of the same form.
 async function measureCommand(side, command, defers) {
+  const reaped = () => side.build || sleep(REAPING_MS);
+  await reaped();
   const childrenSeconds = () => cpuSeconds(process.pid)[1], before = childrenSeconds(), begin = reading(side);
   await command();
-  return { done: 1, seconds: process.uptime() - begin.at, cpu_s: childrenSeconds() - before, ...await usedSince(side, begin, defers) };
+  const seconds = process.uptime() - begin.at;
+  await reaped();
+  return { done: 1, seconds, cpu_s: childrenSeconds() - before, ...await usedSince(side, begin, defers) };
 }
 
 module.exports = { reading, usedSince, settle, measureCalls, measureCommand };

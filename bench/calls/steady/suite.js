@@ -41,10 +41,11 @@ async function load(side) {
   record(side, 'load', { seconds });
 }
 
-// The load's deferred work would make the fresh reads dearer, and so all ratios better.
+// The load's deferred work or a cold block cache would make the fresh reads dearer, and so all ratios better.
 async function finishLoad(side) {
   if (side.build && side.hasUnmergedFiles()) await sleepUntil(side.writtenAt + Math.min(MERGE_AFTER_S, options.wait));
   await settle(side);
+  await run(side, 'orders-warm', { outstanding: WRITERS });
 }
 
 async function readAfter(side) {
