@@ -38,12 +38,14 @@ STORY(a_tombstone_outlives_a_late_write_in_memory)
 {
     delete_into_history(0);
     put(1, 0, 20, 30, TOMBSTONE);
+    put(2, 0, 20, 30, TOMBSTONE); /* these cause a merge */
     flush();
     pass_time(11 * CH_S);
     for (int prefix = 0; prefix < 2; prefix++) {
         put(prefix, 0, 20, 20, VALUE);
         tell(prefix, 60, 60);
     }
+    tell(2, 60, 60);
     for (int i = 0; i < 20; i++) {
         pass_time(10 * CH_S);
         check(0, NOW);
@@ -83,6 +85,24 @@ STORY(a_mutation_deletes_history_too)
         erase(0, row);
     settle();
     cr_assert_eq(files().history + files().current, 0);
+}
+
+/* The deletion touches the file with the first values, and not the one with their tombstones. */
+STORY(no_merge_takes_current_files_with_only_some_history)
+{
+    put(0, 0, 20, 10, VALUE);
+    put(0, 0, 20, 20, VALUE);
+    tell(0, 40, 0);
+    settle();
+    put(0, 10, 20, 50, TOMBSTONE);
+    tell(0, 60, 0);
+    settle();
+    restart();
+    erase(0, 3);
+    flush();
+    ch_sim_clock_jump(cell->servers[0].node, 24 * 3600LL * 1000000);
+    settle();
+    check(0, NOW);
 }
 
 STORY(tablets_with_history_split_and_merge)

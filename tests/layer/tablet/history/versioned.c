@@ -221,6 +221,7 @@ static struct tab_snapshot_read scan_of(int prefix, int64_t time)
 static CH_WAITS uint64_t count(struct tab_snapshot_read read)
 {
     uint64_t cells = 0;
+    read.tombstones_from_us = INT64_MAX;
     for (struct tab_count part; read.start.len; read.start = part.next) {
         OK(tab_snapshot_count(client, &read, BASE_BYTES_LIT("\1"), soon(), &arena, &part));
         cells += part.cells;
