@@ -21,6 +21,8 @@ if(TARGET txlayer_core AND TARGET chassis)
     ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)
   strata_test(test_txlayer_scans SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_scans.c ${CMAKE_CURRENT_LIST_DIR}/groups.c
     ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)
+  strata_test(test_txlayer_gaps SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_gaps.c ${CMAKE_CURRENT_LIST_DIR}/groups.c
+    ${CMAKE_CURRENT_LIST_DIR}/calls.c DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)
   target_include_directories(test_txlayer_protocol PRIVATE ${CMAKE_SOURCE_DIR}/tablet/include)
   strata_test(test_txlayer_placement SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_placement.c ${CMAKE_CURRENT_LIST_DIR}/test_probe.c ${CMAKE_CURRENT_LIST_DIR}/placed.c ${CMAKE_CURRENT_LIST_DIR}/calls.c
     DEPS txlayer_doubles LABEL layer PRIVATE_OF txlayer)

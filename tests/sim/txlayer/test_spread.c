@@ -73,7 +73,8 @@ Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout
     cr_assert_eq(swarm_run(seeds_first(1), seeds_count(40), run_seed), 0u);
     cr_assert(excused_judge());
     cr_assert(swarm_reached("txlayer share prepared") && swarm_reached("txlayer attempt overdue"));
-    cr_assert(swarm_reached("txlayer attempt fenced") && swarm_reached("txlayer skip used"));
+    cr_assert(swarm_reached("txlayer attempt fenced") &&
+              swarm_reached("txlayer spread gap skipped"));
     cr_assert(swarm_reached("txlayer spread range counted by the table"));
     cr_assert(swarm_reached("txlayer spread guess right"));
     cr_assert(swarm_reached("txlayer spread guess wrong"));

@@ -1,137 +1,109 @@
-/* test_gaps.c: gaps against a store that remembers every version of every key. */
+/* test_gaps.c: gaps and the conflict index, against a store that remembers every version. */
+#include <sys/param.h>
+
+#include "memory/conflict.h"
 #include "memory/gaps.h"
 #include "model.h"
 #include "test.h"
 
-enum { KEYS = 200, STEPS = 4000 };
+enum { KEYS = 200, STEPS = 2000 };
 
-/* One change of a key; newest last. */
-struct change {
-    struct base_bytes key;
-    uint64_t timestamp;
-    bool is_delete;
-};
-struct store {
-    struct change changes[STEPS];
-    size_t count;
-};
+static bool lives[STEPS + 1][KEYS]; /* by timestamp */
+static struct base_arena arena;
 
-/* Whether a row is there at `timestamp`. */
-static bool lives(const struct store *store, struct base_bytes key, uint64_t timestamp)
+/* Keys ascend with i, and no key lies between an even one and the next. */
+static struct base_bytes key_at(size_t i)
 {
-    for (size_t i = store->count; i-- > 0;)
-        if (store->changes[i].timestamp <= timestamp && base_bytes_eq(store->changes[i].key, key))
-            return !store->changes[i].is_delete;
-    return false;
+    static uint8_t keys[KEYS + 1][2];
+    keys[i][0] = (uint8_t)(i / 2);
+    return base_bytes(keys[i], 1 + i % 2);
 }
 
-/* Whether [from, to) is empty at `timestamp`; `still`: and nothing was written there since. */
-static bool is_empty(const struct store *store, struct base_bytes from, struct base_bytes to,
-                     uint64_t timestamp, bool still)
+static struct txn__stretch any_range(struct dice *dice)
 {
-    for (size_t i = 0; i < KEYS; i++) {
-        struct base_bytes key = model_key(i);
-        if (base_bytes_cmp(key, from) >= 0 && base_bytes_cmp(key, to) < 0 &&
-            lives(store, key, timestamp))
-            return false;
+    size_t low = roll(dice, KEYS), high = low + 1 + roll(dice, KEYS - low);
+    bool down = roll(dice, 2);
+    return (struct txn__stretch){ down, key_at(down ? high : low), key_at(down ? low : high) };
+}
+
+static struct txn__keys live_keys(const struct txn__stretch *range, uint64_t at)
+{
+    struct txn__keys keys = { .max = KEYS };
+    bool down = range->descending;
+    for (size_t n = 0; n < KEYS; n++) {
+        size_t i = down ? KEYS - 1 - n : n;
+        if (lives[at][i] && !txn__key_before(key_at(i), range->from, down) &&
+            txn__key_before(key_at(i), range->to, down))
+            txn__keys_add(&keys, key_at(i), &arena);
     }
-    for (size_t i = 0; still && i < store->count; i++)
-        if (store->changes[i].timestamp > timestamp &&
-            base_bytes_cmp(store->changes[i].key, from) >= 0 &&
-            base_bytes_cmp(store->changes[i].key, to) < 0)
-            return false;
-    return true;
+    return keys;
 }
 
-static void change(struct store *store, struct txn__gaps *gaps, struct base_bytes key,
-                   uint64_t timestamp, bool is_delete)
+/* Returns the live rows of the stretch that it has found. */
+static size_t check_find(struct txn__gaps *gaps, struct txn__conflict *conflict, struct dice *dice,
+                         uint64_t at)
 {
-    store->changes[store->count++] = (struct change){ key, timestamp, is_delete };
-    if (!is_delete)
-        txn__gaps_cut(gaps, key);
-}
-
-static size_t run(uint64_t seed, size_t bytes_max)
-{
-    struct dice dice = { seed };
-    struct store *store = calloc(1, sizeof(*store));
-    struct txn__gaps *gaps = txn__gaps_new(bytes_max);
-    uint64_t now = 1;
-    size_t skips = 0;
-    for (int step = 0; step < STEPS; step++) {
-        struct base_bytes a = model_key(roll(&dice, KEYS)), b = model_key(roll(&dice, KEYS)), to;
-        uint64_t at = now - roll(&dice, now < 60 ? now : 60);
-        bool down = roll(&dice, 2);
-        now += roll(&dice, 3);
-        if (roll(&dice, 3) == 0)
-            change(store, gaps, a, ++now, roll(&dice, 4));
-        if (is_empty(store, a, b, at, true))
-            txn__gaps_add(gaps, a, b, at, 1 + roll(&dice, 9), now);
-        at = now - roll(&dice, now < 60 ? now : 60);
-        if (!txn__gaps_skip(gaps, down, a, at, now, &to))
-            continue;
-        skips++;
-        cr_assert(down ? base_bytes_cmp(to, a) < 0 : base_bytes_cmp(to, a) > 0);
-        cr_assert(is_empty(store, down ? to : a, down ? a : to, at, false),
-                  "seed %llu step %d at %llu: a row was jumped over", (unsigned long long)seed,
-                  step, (unsigned long long)at);
-        cr_assert_leq(txn__gaps_bytes(gaps), bytes_max);
-    }
-    txn__gaps_free(gaps);
-    free(store);
-    return skips;
+    struct txn__stretch found = any_range(dice);
+    struct txn__keys changed = { .max = roll(dice, 30) };
+    bool down = found.descending;
+    found.keys.max = 1 + roll(dice, 30);
+    if (!txn__gaps_find(gaps, 0, &arena, &found))
+        return 0;
+    struct base_bytes to = txn__conflict_unchanged(conflict, down ? found.to : found.from,
+                                                   down ? found.from : found.to, down,
+                                                   MIN(at, found.oldest), &changed, &arena);
+    found.to = txn__keys_join(&found.keys, &changed, down, to, &arena);
+    struct txn__keys live = live_keys(&found, at);
+    for (size_t i = 0; i < live.count; i++)
+        cr_assert(txn__keys_have(&found.keys, live.at[i], down));
+    cr_assert(!found.keys.count || !txn__key_before(found.keys.at[0], found.from, down));
+    return live.count;
 }
 
 Test(gaps, no_row_is_jumped_over)
 {
-    /* Whatever is written, deleted, claimed and read, at any time: between where a scan stands and
-     * where it is sent there is no row. */
-    size_t skips = 0;
-    for (uint64_t seed = 1; seed <= 30; seed++)
-        skips += run(seed, seed % 3 ? 1 << 20 : 500);
-    cr_assert_gt(skips, 10000, "%zu", skips);
-}
-
-enum { TASKS = 50000, EACH_US = 300 };
-
-static struct base_bytes task(uint32_t i, uint8_t *key)
-{
-    for (int b = 0; b < 4; b++)
-        key[b] = (uint8_t)(i >> (24 - 8 * b));
-    return base_bytes(key, 4);
-}
-
-/* Each reader claims what was done since the last one. */
-static void eat(struct txn__gaps *gaps, uint64_t *now)
-{
-    uint8_t from[4], end[4];
-    for (uint32_t i = 0; i < TASKS; i++, *now += EACH_US) {
-        txn__gaps_add(gaps, task(i, from), task(i + 1, end), *now, 1, *now);
-        struct base_bytes to;
-        cr_assert(txn__gaps_skip(gaps, false, task(0, from), *now, *now, &to));
-        cr_assert(base_bytes_cmp(to, task(i + 1, end)) >= 0);
-    }
-}
-
-Test(gaps, a_queue_eaten_from_its_head_is_a_few)
-{
-    /* The claims become one range, with younger ones at its end for readers that are a little
-     * behind; also when the same places are filled and eaten again. */
-    struct txn__gaps *gaps = txn__gaps_new(32 << 20);
-    struct base_bytes to;
-    uint8_t key[4];
-    uint64_t now = 1000;
-    for (int round = 0; round < 3; round++) {
-        for (uint32_t i = 0; i < TASKS; i++)
-            txn__gaps_cut(gaps, task(i, key));
-        eat(gaps, &now);
-        cr_assert_lt(txn__gaps_count(gaps), 60, "%d: %zu", round, txn__gaps_count(gaps));
-        for (uint64_t behind = EACH_US; behind < TASKS * EACH_US / 2; behind *= 2) {
-            cr_assert(txn__gaps_skip(gaps, false, task(0, key), now - behind, now, &to));
-            uint32_t reached = (uint32_t)(to.data[1] << 16 | to.data[2] << 8 | to.data[3]);
-            cr_assert_gt(reached, TASKS - 2 * behind / EACH_US - 2, "%llu us behind: %u",
-                         (unsigned long long)behind, reached);
+    /* Whatever is written, recorded and evicted, a stretch and the later writes name all live rows.
+     * That holds with a thinned conflict index too. */
+    size_t rows = 0;
+    for (uint64_t seed = 1; seed <= 18; seed++) {
+        struct dice dice = { seed };
+        size_t bytes_max = seed % 3 ? 1 << 20 : 500;
+        struct txn__gaps *gaps = txn__gaps_new(bytes_max);
+        struct txn__conflict *conflict = txn__conflict_new(seed % 2 ? 1 << 20 : 2000, 0);
+        for (uint64_t now = 1; now <= STEPS; now++) {
+            size_t written = roll(&dice, KEYS);
+            memcpy(lives[now], lives[now - 1], sizeof(lives[now]));
+            lives[now][written] = !roll(&dice, 4);
+            txn__conflict_add(conflict, key_at(written), now);
+            struct txn__stretch seen = any_range(&dice);
+            seen.newest = now - roll(&dice, MIN(now, 20));
+            seen.keys = live_keys(&seen, seen.newest);
+            seen.credit = roll(&dice, 4 * seed);
+            txn__gaps_add(gaps, &seen, 0);
+            cr_assert_leq(txn__gaps_bytes(gaps), bytes_max);
+            rows += check_find(gaps, conflict, &dice, now - roll(&dice, MIN(now, 60)));
+            base_arena_free(&arena);
         }
+        txn__conflict_free(conflict);
+        txn__gaps_free(gaps);
     }
+    cr_assert_gt(rows, 10000, "%zu", rows);
+}
+
+Test(gaps, reads_by_keys_use_up_the_credit)
+{
+    /* The tombstones may have left the table, so only the gap before the first row stays for
+     * good. */
+    struct txn__gaps *gaps = txn__gaps_new(1 << 20);
+    struct base_bytes keys[] = { key_at(10), key_at(20), key_at(30), key_at(40) };
+    struct txn__stretch seen = { false, key_at(0), key_at(50), { keys, 4 }, .credit = 100 };
+    for (seen.newest = 1; seen.newest <= 200; seen.newest++, seen.credit = 0) {
+        struct txn__stretch found = { false, key_at(0), key_at(KEYS), .keys.max = KEYS };
+        txn__gaps_add(gaps, &seen, 0);
+        cr_assert(txn__gaps_find(gaps, 0, &arena, &found));
+        cr_assert(seen.newest > 50 || base_bytes_eq(found.to, seen.to));
+        cr_assert(seen.newest < 100 || base_bytes_eq(found.to, keys[0]));
+    }
+    base_arena_free(&arena);
     txn__gaps_free(gaps);
 }

@@ -77,19 +77,6 @@ static size_t table_page(const struct model *model, size_t n, bool down, struct 
     return count;
 }
 
-/* What is said to be dead is. */
-static void check_runs(const struct model *model, const struct txn__part *part, uint64_t ts)
-{
-    struct txn__table_row within[KEYS];
-    for (size_t i = 0; i < part->run_count; i++) {
-        const struct txn__run *run = &part->runs[i];
-        size_t count = table_page(model, model->count, false, run->low, run->high, ts, within);
-        cr_assert_gt(run->rows, 0);
-        while (count-- > 0)
-            cr_assert(!within[count].seen.found);
-    }
-}
-
 static void check_scan(struct txn__rows *rows, const struct model *model, size_t table_at,
                        struct dice *dice, uint64_t ts)
 {
@@ -104,18 +91,16 @@ static void check_scan(struct txn__rows *rows, const struct model *model, size_t
                               .from = from,
                               .to = to,
                               .timestamp = ts,
+                              .memory = rows,
                               .table = table,
                               .count = table_page(model, table_at, down, from, to, ts, table),
                               .looks_max = roll(dice, 2) ? SIZE_MAX : 1 + roll(dice, 9),
                               .arena = &arena };
-    txn__merge(rows, &part, &page);
-    check_runs(model, &part, ts);
+    txn__merge(&part, &page);
     while (!txn__page_full(&page) && !base_bytes_eq(part.reached, to)) { /* in parts */
         part.from = part.reached;
         part.count = table_page(model, table_at, down, part.from, to, ts, table);
-        part.run_count = 0;
-        txn__merge(rows, &part, &page);
-        check_runs(model, &part, ts);
+        txn__merge(&part, &page);
     }
     size_t wanted = table_page(model, model->count, down, from, to, ts, want), n = 0;
     for (size_t i = 0; i < wanted && n < page.row_max; i++)

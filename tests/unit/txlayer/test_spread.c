@@ -94,8 +94,8 @@ Test(conflict, the_unchanged_part_of_a_range_has_no_later_write)
             txn__conflict_add(conflict, letter(key), written[key] += 1 + roll(&dice, 60));
         }
         size_t start = roll(&dice, 26), end = start + 1 + roll(&dice, 26 - start);
-        struct base_bytes place =
-            txn__conflict_unchanged(conflict, letter(start), letter(end), down, after, &arena);
+        struct base_bytes place = txn__conflict_unchanged(conflict, letter(start), letter(end),
+                                                          down, after, NULL, &arena);
         bool clean = true;
         for (size_t i = start; i < end; i++) {
             size_t key = down ? end - 1 - (i - start) : i;

@@ -49,8 +49,8 @@ static void check_range(struct model *m)
     uint64_t floor = m->written.forgotten, newest = 0;
     uint64_t after = floor + roll(&m->dice, m->written.newest + 1 - floor);
     bool down = roll(&m->dice, 2);
-    struct base_bytes place =
-        txn__written_unchanged(&m->written, m->keys[start], m->keys[end], down, after, &m->arena);
+    struct base_bytes place = txn__written_unchanged(&m->written, m->keys[start], m->keys[end],
+                                                     down, after, NULL, &m->arena);
     for (size_t n = 0; n < end - start; n++) {
         size_t i = down ? end - 1 - n : start + n;
         bool passed = (base_bytes_cmp(m->keys[i], place) >= 0) == down;

@@ -86,11 +86,12 @@ uint64_t txn__conflict_range(const struct txn__conflict *conflict, struct base_b
 struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
                                           struct base_bytes start, struct base_bytes end,
                                           bool descending, uint64_t timestamp,
-                                          struct base_arena *arena)
+                                          struct txn__keys *except, struct base_arena *arena)
 {
     if (timestamp < txn__conflict_floor(conflict) || base_bytes_cmp(start, end) >= 0)
         return descending ? end : start;
-    return txn__written_unchanged(&conflict->written, start, end, descending, timestamp, arena);
+    return txn__written_unchanged(&conflict->written, start, end, descending, timestamp, except,
+                                  arena);
 }
 
 uint64_t txn__conflict_floor(const struct txn__conflict *conflict)

@@ -10,7 +10,7 @@
 #ifndef TXLAYER_CONFLICT_H
 #define TXLAYER_CONFLICT_H
 
-#include "base/bytes.h"
+#include "keys.h"
 
 struct txn__conflict;
 
@@ -26,11 +26,12 @@ uint64_t txn__conflict_key(const struct txn__conflict *conflict, struct base_byt
 uint64_t txn__conflict_range(const struct txn__conflict *conflict, struct base_bytes start,
                              struct base_bytes end);
 /* How far a scan of [start, end) comes before a key that may have been written after a timestamp.
- * The place is one of the two arguments, or in `arena`. */
+ * It passes the keys that it can name and add to `except`, which may be NULL. The place and those
+ * keys are among the arguments, or in `arena`. */
 struct base_bytes txn__conflict_unchanged(const struct txn__conflict *conflict,
                                           struct base_bytes start, struct base_bytes end,
                                           bool descending, uint64_t timestamp,
-                                          struct base_arena *arena);
+                                          struct txn__keys *except, struct base_arena *arena);
 /* The index remembers every write newer than the floor. */
 uint64_t txn__conflict_floor(const struct txn__conflict *conflict);
 /* Forgets what was last written at or before `timestamp`. A large index does that over several

@@ -2,19 +2,20 @@
 #include "gaps.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include <bsd/sys/tree.h>
 
 enum {
-    JOIN_LOOKS = 64, /* neighbours checked when a gap is added */
-    FEW_ROWS = 8,
-    FORGET_LOOKS = 16, /* gaps of which the least useful is forgotten */
-    AGE_SHARE = 2,     /* joined gaps differ in age by at most their age divided by this */
+    FORGET_LOOKS = 16,   /* gaps of which the least useful is evicted */
+    CALL_ROWS = 256,     /* tombstones that are worth a call to the table */
+    KEYS_PER_CREDIT = 4, /* so over time, a scan reads one tombstone again for so many live rows */
+    SPLIT_CREDIT = 64,   /* that a new gap takes at most from one that it replaces only in part */
 };
 
 struct claim {
-    uint64_t since, oldest; /* newest and oldest timestamp of the joined gaps */
-    uint64_t rows;
+    uint64_t timestamp, credit;
+    bool has_row; /* at the gap's first key */
 };
 struct gap {
     RB_ENTRY(gap) tree;
@@ -27,7 +28,7 @@ RB_HEAD(gap_tree, gap);
 struct txn__gaps {
     struct gap_tree tree;
     struct gap *hand; /* where forgetting goes on */
-    size_t bytes, bytes_max, count;
+    size_t bytes, bytes_max;
 };
 
 static struct base_bytes start_of(const struct gap *gap)
@@ -67,7 +68,6 @@ static void take_out(struct txn__gaps *gaps, struct gap *gap)
         gaps->hand = RB_NEXT(gap_tree, &gaps->tree, gap);
     RB_REMOVE(gap_tree, &gaps->tree, gap);
     gaps->bytes -= bytes_of(gap);
-    gaps->count--;
 }
 
 void txn__gaps_free(struct txn__gaps *gaps)
@@ -95,7 +95,6 @@ static void put(struct txn__gaps *gaps, struct base_bytes start, struct base_byt
     memcpy(gap->bytes + start.len, end.data, end.len);
     BASE_ASSERT(!RB_INSERT(gap_tree, &gaps->tree, gap));
     gaps->bytes += bytes_of(gap);
-    gaps->count++;
 }
 
 /* The last gap that starts at or before `key` (`below`: before it), or NULL. */
@@ -126,62 +125,19 @@ static struct gap *first_within(struct txn__gaps *gaps, struct base_bytes from,
     return gap && base_bytes_cmp(start_of(gap), to) < 0 ? gap : NULL;
 }
 
-/* Whether two neighbours may become one gap, with the claim *both. Reads at a timestamp between
- * theirs lose the older gap. So that one must spare hardly any rows, or both must be of about the
- * same age. */
-static bool joined(const struct claim *a, const struct claim *b, uint64_t now, struct claim *both)
+static uint64_t use_of(const struct gap *gap, uint64_t floor)
 {
-    const struct claim *old = a->since < b->since ? a : b, *young = old == a ? b : a;
-    uint64_t age = now > young->since ? now - young->since : 0;
-    bool few = old->rows <= FEW_ROWS;
-    *both = *young;
-    both->rows += old->rows;
-    if (!few && old->oldest < both->oldest)
-        both->oldest = old->oldest;
-    return few || both->since - both->oldest <= age / AGE_SHARE;
+    return gap->claim.timestamp < floor ? 0 : gap->claim.credit;
 }
 
-static bool touch(const struct gap *left, const struct gap *right)
-{
-    return base_bytes_eq(end_of(left), start_of(right));
-}
-
-/* Joins two neighbours that touch. NULL: they must stay apart. */
-static struct gap *join(struct txn__gaps *gaps, struct gap *left, struct gap *right, uint64_t now)
-{
-    struct claim claim;
-    if (!joined(&left->claim, &right->claim, now, &claim))
-        return NULL;
-    take_out(gaps, left);
-    take_out(gaps, right);
-    put(gaps, start_of(left), end_of(right), claim);
-    struct gap *both = last_at(gaps, start_of(left), false);
-    free(left);
-    free(right);
-    return both;
-}
-
-/* Joins the gaps that touch around `at`, from right to left. */
-static void join_around(struct txn__gaps *gaps, struct base_bytes at, uint64_t now)
-{
-    struct gap *right = last_at(gaps, at, false), *left, *both;
-    for (int i = 0; right && i < JOIN_LOOKS; i++) {
-        left = RB_PREV(gap_tree, &gaps->tree, right);
-        if (!left || !touch(left, right))
-            return;
-        both = join(gaps, left, right, now);
-        right = both ? both : left;
-    }
-}
-
-static void forget(struct txn__gaps *gaps)
+static void forget(struct txn__gaps *gaps, uint64_t floor)
 {
     while (gaps->bytes > gaps->bytes_max) {
         struct gap *least = NULL;
         for (int i = 0; i < FORGET_LOOKS; i++) {
             if (!gaps->hand)
                 gaps->hand = RB_MIN(gap_tree, &gaps->tree);
-            if (!least || gaps->hand->claim.rows < least->claim.rows)
+            if (!least || use_of(gaps->hand, floor) < use_of(least, floor))
                 least = gaps->hand;
             gaps->hand = RB_NEXT(gap_tree, &gaps->tree, gaps->hand);
         }
@@ -190,95 +146,98 @@ static void forget(struct txn__gaps *gaps)
     }
 }
 
-void txn__gaps_add(struct txn__gaps *gaps, struct base_bytes start, struct base_bytes end,
-                   uint64_t since, uint64_t rows, uint64_t now)
+static bool has_newer(struct txn__gaps *gaps, struct base_bytes low, struct base_bytes high,
+                      uint64_t timestamp)
 {
-    struct claim claim = { .since = since, .oldest = since, .rows = rows };
-    struct base_buf at = { 0 };
-    struct gap *gap;
-    if (base_bytes_cmp(start, end) >= 0)
-        return;
-    base_buf_put_bytes(&at, start);
-    while ((gap = first_within(gaps, base_buf_bytes(&at), end))) {
-        if (gap->claim.since <= since) { /* it serves more reads */
-            put(gaps, base_buf_bytes(&at), start_of(gap), claim);
-            base_buf_set(&at, end_of(gap));
-            continue;
-        }
+    for (struct gap *gap = first_within(gaps, low, high);
+         gap && base_bytes_cmp(start_of(gap), high) < 0; gap = RB_NEXT(gap_tree, &gaps->tree, gap))
+        if (gap->claim.timestamp > timestamp)
+            return true;
+    return false;
+}
+
+/* Cuts [low, high) out of the gaps, and returns the credit that it takes from them. */
+static uint64_t cut(struct txn__gaps *gaps, struct base_bytes low, struct base_bytes high,
+                    uint64_t split_max)
+{
+    uint64_t credit = 0;
+    for (struct gap *gap; (gap = first_within(gaps, low, high)); free(gap)) {
+        struct claim rest = gap->claim;
+        unsigned rests =
+            (base_bytes_cmp(start_of(gap), low) < 0) + (base_bytes_cmp(high, end_of(gap)) < 0);
+        uint64_t taken = rests ? MIN(rest.credit / 2, split_max) : rest.credit;
+        credit += taken;
+        rest.credit = (rest.credit - taken) / MAX(rests, 1);
         take_out(gaps, gap);
-        put(gaps, start_of(gap), base_buf_bytes(&at), gap->claim);
-        put(gaps, end, end_of(gap), gap->claim);
-        free(gap);
+        put(gaps, start_of(gap), low, rest);
+        rest.has_row = false;
+        put(gaps, high, end_of(gap), rest);
     }
-    put(gaps, base_buf_bytes(&at), end, claim);
-    base_buf_free(&at);
-    join_around(gaps, end, now);
-    forget(gaps);
+    return credit;
 }
 
-/* The 4 bytes of a key from `from` on, as a number. */
-static uint64_t number_at(struct base_bytes key, size_t from)
+void txn__gaps_add(struct txn__gaps *gaps, const struct txn__stretch *seen, uint64_t floor)
 {
-    uint64_t number = 0;
-    for (size_t i = from; i < from + 4; i++)
-        number = number << 8 | (i < key.len ? key.data[i] : 0);
-    return number;
-}
-
-/* Estimates how many of a gap's rows lie below a key in it, as if they were spread evenly. */
-static uint64_t rows_below(const struct gap *gap, struct base_bytes key)
-{
-    struct base_bytes start = start_of(gap), end = end_of(gap);
-    size_t same = 0;
-    while (same < start.len && same < end.len && start.data[same] == end.data[same])
-        same++;
-    uint64_t low = number_at(start, same), width = number_at(end, same) - low;
-    return width ? gap->claim.rows * (number_at(key, same) - low) / width : 0;
-}
-
-void txn__gaps_cut(struct txn__gaps *gaps, struct base_bytes key)
-{
-    struct gap *gap = last_at(gaps, key, false);
-    if (!gap || base_bytes_cmp(key, end_of(gap)) >= 0)
+    bool down = seen->descending;
+    struct base_bytes low = down ? seen->to : seen->from, high = down ? seen->from : seen->to;
+    size_t count = seen->keys.count;
+    if (seen->newest < floor || base_bytes_cmp(low, high) >= 0 ||
+        has_newer(gaps, low, high, seen->newest))
         return;
-    struct claim below = gap->claim, above = gap->claim;
-    struct base_buf after = { 0 };
-    below.rows = rows_below(gap, key);
-    above.rows -= below.rows;
-    base_buf_put_bytes(&after, key);
-    base_buf_put_u8(&after, 0);
-    take_out(gaps, gap);
-    put(gaps, start_of(gap), key, below);
-    put(gaps, base_buf_bytes(&after), end_of(gap), above);
-    free(gap);
-    base_buf_free(&after);
-    forget(gaps);
-}
-
-bool txn__gaps_skip(struct txn__gaps *gaps, bool descending, struct base_bytes at,
-                    uint64_t timestamp, uint64_t now, struct base_bytes *to)
-{
-    struct gap *gap = last_at(gaps, at, descending), *next, *both;
-    int order = gap ? base_bytes_cmp(end_of(gap), at) : -1;
-    if ((descending ? order < 0 : order <= 0) || gap->claim.since > timestamp)
-        return false;
-    /* Go on over gaps that touch, and join those that are old enough by now. */
-    for (;;) {
-        next =
-            descending ? RB_PREV(gap_tree, &gaps->tree, gap) : RB_NEXT(gap_tree, &gaps->tree, gap);
-        if (!next || next->claim.since > timestamp ||
-            !(descending ? touch(next, gap) : touch(gap, next)))
-            break;
-        both = descending ? join(gaps, next, gap, now) : join(gaps, gap, next, now);
-        gap = both ? both : next;
+    uint64_t credit = seen->credit + cut(gaps, low, high, (count + 1) * SPLIT_CREDIT);
+    credit -= MIN(credit, howmany(count, KEYS_PER_CREDIT));
+    struct base_arena arena = { 0 };
+    if (credit < count * TXN__KEY_ROWS / 2) { /* the gap before the first row costs no read */
+        *(down ? &low : &high) = txn__place(&arena, seen->keys.at[0], down, false);
+        count = 0;
     }
-    *to = descending ? start_of(gap) : end_of(gap);
-    return true;
+    for (size_t i = 0; i <= count; i++) {
+        struct base_bytes end = i < count ? seen->keys.at[down ? count - 1 - i : i] : high;
+        uint64_t share = base_bytes_eq(low, end) ? 0 : credit / (count + 1 - i);
+        put(gaps, low, end, (struct claim){ seen->newest, share, .has_row = i > 0 });
+        credit -= share;
+        low = end;
+    }
+    base_arena_free(&arena);
+    forget(gaps, floor);
 }
 
-size_t txn__gaps_count(const struct txn__gaps *gaps)
+/* Whether a scan that has come to a place goes on within the gap. */
+static bool leads_on(const struct gap *gap, struct base_bytes at, bool descending)
 {
-    return gaps->count;
+    int start = base_bytes_cmp(start_of(gap), at), end = base_bytes_cmp(at, end_of(gap));
+    return descending ? start < 0 && end <= 0 : start <= 0 && end < 0;
+}
+
+/* A scan reads all keys of a stretch that were written since its oldest gap. So gaps with different
+ * timestamps share a stretch only while they are not worth a call each. */
+static bool belongs(const struct gap *gap, const struct txn__stretch *stretch)
+{
+    return !stretch->newest || gap->claim.timestamp == stretch->oldest ||
+           stretch->credit + gap->claim.credit < CALL_ROWS + 2 * stretch->keys.max;
+}
+
+bool txn__gaps_find(struct txn__gaps *gaps, uint64_t floor, struct base_arena *arena,
+                    struct txn__stretch *stretch)
+{
+    bool down = stretch->descending;
+    struct base_bytes at = stretch->from, low = down ? stretch->to : at;
+    struct gap *gap = last_at(gaps, at, down);
+    stretch->oldest = UINT64_MAX;
+    while (gap && txn__comes_before(at, stretch->to, down) && leads_on(gap, at, down) &&
+           gap->claim.timestamp >= floor && belongs(gap, stretch)) {
+        if (gap->claim.has_row && base_bytes_cmp(start_of(gap), low) >= 0 &&
+            !txn__keys_add(&stretch->keys, base_bytes_dup(arena, start_of(gap)), arena))
+            break;
+        stretch->oldest = MIN(stretch->oldest, gap->claim.timestamp);
+        stretch->newest = MAX(stretch->newest, gap->claim.timestamp);
+        stretch->credit += gap->claim.credit;
+        at = down ? start_of(gap) : end_of(gap);
+        gap = down ? RB_PREV(gap_tree, &gaps->tree, gap) : RB_NEXT(gap_tree, &gaps->tree, gap);
+    }
+    if (txn__comes_before(at, stretch->to, down))
+        stretch->to = base_bytes_dup(arena, at);
+    return stretch->newest != 0;
 }
 
 size_t txn__gaps_bytes(const struct txn__gaps *gaps)

@@ -39,69 +39,6 @@ static void add(struct txn__page *page, struct base_bytes key, const struct txn_
     page->bytes += row->key.len + row->value.len + ROW_OVERHEAD;
 }
 
-struct base_bytes txn__place(struct base_arena *arena, struct base_bytes key, bool descending,
-                             bool past)
-{
-    if (past == descending)
-        return key;
-    uint8_t *after = base_arena_calloc(arena, key.len + 1, 1);
-    memcpy(after, key.data, key.len);
-    return base_bytes(after, key.len + 1);
-}
-
-static struct base_bytes place(const struct txn__part *part, struct base_bytes key, bool past)
-{
-    return txn__place(part->arena, key, part->descending, past);
-}
-
-/* Notes the `dead` rows since the last live one, or since the part's beginning, as a run. */
-static void add_run(struct txn__part *part, struct base_bytes live, struct base_bytes to,
-                    size_t dead)
-{
-    if (!dead)
-        return;
-    BASE_GROW(part->arena, part->runs, part->run_count);
-    struct base_bytes from = live.len ? place(part, live, true) : part->from;
-    part->runs[part->run_count++] = (struct txn__run){ .low = part->descending ? to : from,
-                                                       .high = part->descending ? from : to,
-                                                       .rows = dead };
-}
-
-void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__page *page)
-{
-    struct base_bytes live = BASE_BYTES_EMPTY;
-    struct txn__rows_cursor at = { memory, part->descending, part->to, part->timestamp };
-    size_t dead = 0, i = 0;
-    int sign = part->descending ? -1 : 1;
-    bool have = memory && txn__rows_first(&at, part->from);
-    part->reached = part->to;
-    part->looks = 0;
-    for (; (have || i < part->count) && !txn__page_full(page); part->looks++) {
-        int order = !have              ? 1
-                    : i == part->count ? -1
-                                       : base_bytes_cmp(at.key, part->table[i].key) * sign;
-        struct base_bytes row = order > 0 ? part->table[i].key : at.key;
-        const struct txn__seen *word = order > 0 ? &part->table[i].seen : &at.seen;
-        if (part->looks == part->looks_max) {
-            part->reached = place(part, row, false);
-            break;
-        }
-        if (word->found) {
-            add_run(part, live, dead ? place(part, row, false) : row, dead);
-            add(page, row, word);
-            live = row;
-            dead = 0;
-        } else {
-            dead++;
-        }
-        i += order >= 0;
-        if (order <= 0)
-            have = txn__rows_next(&at);
-    }
-    if (!txn__page_full(page))
-        add_run(part, live, part->reached, dead);
-}
-
 /* In the scan's order; of one key, the newest first. */
 static int order_rows(const void *a, const void *b, void *descending)
 {
@@ -113,8 +50,11 @@ static int order_rows(const void *a, const void *b, void *descending)
                : (x->seen.timestamp < y->seen.timestamp) - (x->seen.timestamp > y->seen.timestamp);
 }
 
-void txn__merge_recent(struct txn__part *part, const struct txn__table_row *recent, size_t count)
+/* Puts the recent rows among the table's. */
+static void merge_recent(struct txn__part *part)
 {
+    const struct txn__table_row *recent = part->recent;
+    size_t count = part->recent_count;
     if (!count)
         return;
     struct txn__table_row *rows =
@@ -123,7 +63,7 @@ void txn__merge_recent(struct txn__part *part, const struct txn__table_row *rece
     for (size_t i = 0; i < part->count; i++)
         rows[all++] = part->table[i];
     for (size_t i = 0; i < count; i++)
-        if ((base_bytes_cmp(recent[i].key, part->to) >= 0) == part->descending)
+        if (txn__key_before(recent[i].key, part->to, part->descending))
             rows[all++] = recent[i];
     qsort_r(rows, all, sizeof(*rows), order_rows, &part->descending);
     part->table = rows;
@@ -131,4 +71,34 @@ void txn__merge_recent(struct txn__part *part, const struct txn__table_row *rece
     for (size_t i = 0; i < all; i++)
         if (!part->count || !base_bytes_eq(rows[part->count - 1].key, rows[i].key))
             rows[part->count++] = rows[i];
+}
+
+void txn__merge(struct txn__part *part, struct txn__page *page)
+{
+    struct txn__rows_cursor at = { part->memory, part->descending, part->to, part->timestamp };
+    size_t before = page->count, i = 0;
+    int sign = part->descending ? -1 : 1;
+    bool have = part->memory && txn__rows_first(&at, part->from);
+    part->reached = part->to;
+    part->looks = part->dead_first = 0;
+    merge_recent(part);
+    for (; (have || i < part->count) && !txn__page_full(page); part->looks++) {
+        int order = !have              ? 1
+                    : i == part->count ? -1
+                                       : base_bytes_cmp(at.key, part->table[i].key) * sign;
+        struct base_bytes row = order > 0 ? part->table[i].key : at.key;
+        const struct txn__seen *word = order > 0 ? &part->table[i].seen : &at.seen;
+        if (part->looks == part->looks_max) {
+            part->reached = txn__place(part->arena, row, part->descending, false);
+            break;
+        }
+        if (word->found)
+            add(page, row, word);
+        part->dead_first += page->count == before;
+        if (txn__page_full(page))
+            part->reached = txn__place(part->arena, row, part->descending, true);
+        i += order >= 0;
+        if (order <= 0)
+            have = txn__rows_next(&at);
+    }
 }

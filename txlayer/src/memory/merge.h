@@ -3,6 +3,7 @@
 #ifndef TXLAYER_MERGE_H
 #define TXLAYER_MERGE_H
 
+#include "keys.h"
 #include "rows.h"
 
 /* A row of the data table at a timestamp. A delete is a row that is not found. */
@@ -30,12 +31,6 @@ void txn__page_pack(const struct txn__page *page, struct base_buf *out);
 /* Takes one such row, which borrows the bytes. False: there is none. */
 bool txn__page_take_row(struct base_bytes *in, struct txn__page_row *row);
 
-/* A range without a live row, in which `rows` rows were looked at. */
-struct txn__run {
-    struct base_bytes low, high;
-    size_t rows;
-};
-
 /* A part of a scan's range: [from, to) when ascending. Descending, it begins below `from` and ends
  * at `to`, inclusive. `table` holds all the table's rows of the part, in the scan's order. */
 struct txn__part {
@@ -44,22 +39,17 @@ struct txn__part {
     uint64_t timestamp;
     const struct txn__table_row *table;
     size_t count, looks_max;
+    struct txn__rows *memory; /* may be NULL */
+    /* Rows that the table may lack, in any order. Of these and the table's, each key's newest
+     * version counts. Rows beyond the part are left out. */
+    struct txn__table_row *recent;
+    size_t recent_count;
     /* Results: in `arena`, or borrowed from the table and memory until those change. */
     struct base_arena *arena;
-    struct base_bytes reached; /* how far the merge came: `to`, or less after looks_max rows. Unused
-                                  when the page is full */
-    struct txn__run *runs;     /* the empty ranges up to there */
-    size_t run_count, looks;
+    struct base_bytes reached; /* `to`, or less after looks_max rows or when the page is full */
+    size_t looks, dead_first;  /* rows up to there, and tombstones before the first live one */
 };
-/* The place just before a key, or just past it, in the scan's direction. It is the key itself or
- * the next possible key, in `arena`. */
-struct base_bytes txn__place(struct base_arena *arena, struct base_bytes key, bool descending,
-                             bool past);
-
-/* Adds the part's live rows to the page, in order, until it is full. `memory` may be NULL. */
-void txn__merge(struct txn__rows *memory, struct txn__part *part, struct txn__page *page);
-/* Puts rows that shards have told of among the part's table rows. Of each key the newest version
- * stays. Rows beyond the part are left out. */
-void txn__merge_recent(struct txn__part *part, const struct txn__table_row *recent, size_t count);
+/* Adds the part's live rows to the page, in order, until it is full. */
+void txn__merge(struct txn__part *part, struct txn__page *page);
 
 #endif

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "merge.h"
 #include "node.h"
 
 enum {
@@ -122,11 +121,12 @@ uint64_t txn__written_range(const struct txn__written *written, struct base_byte
 struct search {
     bool descending;
     uint64_t timestamp;
+    struct txn__keys *except;
     struct base_arena *arena;
     struct base_bytes reached;
 };
 
-/* Returns whether the range, which lies within the node, has a later write. */
+/* Returns whether the range, which lies within the node, has a later write that ends the search. */
 static bool find_later(const struct txn__node *node, struct base_bytes start, struct base_bytes end,
                        struct search *search)
 {
@@ -139,6 +139,9 @@ static bool find_later(const struct txn__node *node, struct base_bytes start, st
         if (!between && !(inside && slot->timestamp > search->timestamp))
             continue;
         struct base_bytes low = i == overlap.first ? start : txn__node_key(node, i, search->arena);
+        if (node->is_leaf && !between && search->except &&
+            txn__keys_add(search->except, low, search->arena))
+            continue;
         struct base_bytes high =
             i + 1 == overlap.end ? end : txn__node_key(node, i + 1, search->arena);
         if (node->is_leaf) {
@@ -156,9 +159,9 @@ static bool find_later(const struct txn__node *node, struct base_bytes start, st
 struct base_bytes txn__written_unchanged(const struct txn__written *written,
                                          struct base_bytes start, struct base_bytes end,
                                          bool descending, uint64_t timestamp,
-                                         struct base_arena *arena)
+                                         struct txn__keys *except, struct base_arena *arena)
 {
-    struct search search = { descending, timestamp, arena, descending ? start : end };
+    struct search search = { descending, timestamp, except, arena, descending ? start : end };
     if (written->root)
         find_later(written->root, start, end, &search);
     return search.reached;

@@ -7,7 +7,7 @@
 #ifndef TXLAYER_WRITTEN_H
 #define TXLAYER_WRITTEN_H
 
-#include "base/bytes.h"
+#include "keys.h"
 
 /* All zeros is an empty map. */
 struct txn__written {
@@ -38,6 +38,6 @@ uint64_t txn__written_range(const struct txn__written *written, struct base_byte
 struct base_bytes txn__written_unchanged(const struct txn__written *written,
                                          struct base_bytes start, struct base_bytes end,
                                          bool descending, uint64_t timestamp,
-                                         struct base_arena *arena);
+                                         struct txn__keys *except, struct base_arena *arena);
 
 #endif

@@ -62,7 +62,6 @@ void txn__lane_free(struct txn__lane *lane)
     HASH_DEL(lane->lead->lanes, lane);
     txn__sample_free(&lane->load.groups);
     txn__sample_free(&lane->last_load.groups);
-    txn__skips_free(&lane->skips);
     base_arena_free(&lane->arena);
     free(lane);
 }

@@ -8,7 +8,6 @@
 #include "lead.h"
 #include "spread/balance.h"
 #include "spread/footprint.h"
-#include "spread/skips.h"
 
 /* The keys of a commit that waits for an attempt, or of an attempt until its decision is in the
  * log. Later commits that clash with it wait. */
@@ -63,7 +62,6 @@ struct txn__lane {
     struct ch_mutex catching_up;
     uint64_t caught_up;  /* the zone's data table has the rows of all owners up to here … */
     uint64_t zone_since; /* … with their versions from here on */
-    struct txn__skips skips;
     uint64_t applied_from, applied_to; /* scans at these timestamps need only the table (S9) */
     struct txn__round *round;          /* NULL, or the one that still takes questions */
     ch_time alone_until;               /* no round begins before */
@@ -166,6 +164,7 @@ struct base_status txn__recent_answer(
 struct txn__recent {
     struct txn__table_row *rows;
     size_t count;
+    struct txn__keys changed;  /* in any order */
     struct base_bytes reached; /* by all */
     uint64_t since;
     bool applied; /* by all, up to the scan's timestamp */

@@ -108,8 +108,6 @@ static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__
             versions[w] = txn__rows_put(lead->rows, full, txn->timestamp, write->is_delete,
                                         write->value, bulk);
         puts = puts || !write->is_delete;
-        if (!write->is_delete)
-            txn__gaps_cut(lead->gaps, full);
         if (!lead->flight_count) /* else it was noted when the batch was made */
             txn__conflict_add(lead->conflict, full, txn->timestamp);
         if (w % TXN__LOOK_ROWS == TXN__LOOK_ROWS - 1)

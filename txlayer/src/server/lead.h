@@ -41,7 +41,6 @@ enum {
     TXN__GAP_BYTES_MAX = 8 << 20,
     TXN__PAGES_BYTES_MAX = 16 << 20, /* cached pages of scans, for all shards of a server */
     TXN__LOCK_BYTES_MAX = 32 << 20,
-    TXN__GAP_ROWS_MIN = 4,  /* deleted rows side by side that are worth a gap of their own */
     TXN__LOOK_ROWS = 256,   /* rows between two checks of how long the fiber has run */
     TXN__CONFIRM_MS = 1000, /* to find out whether this member still leads */
     TXN__FRESH_MS = 5000,   /* a delegate may write for so long after it has asked the leader */

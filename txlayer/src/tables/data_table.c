@@ -154,6 +154,8 @@ static void scanned(struct scanner *scanner, const struct tab_row *row, const st
     if (base_bytes_cmp(full, scanner->range->from) < 0 ||
         base_bytes_cmp(full, scanner->range->to) >= 0)
         return;
+    if (scanner->range->keys.count && !txn__keys_have(&scanner->range->keys, full, false))
+        return; /* long keys share a row */
     BASE_GROW(scanner->arena, scanner->rows, scanner->count);
     struct txn__table_row *out = &scanner->rows[scanner->count++];
     out->key = full;
@@ -184,7 +186,15 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
     struct scanner scanner = { .env = tables->env, .range = range, .arena = arena };
     txn__key_split(range->from, &from, &qualifier);
     txn__key_split(range->to, &to, &to_qualifier);
+    struct base_bytes *keys = BASE_NEW_ARRAY(arena, struct base_bytes, range->keys.count);
+    size_t key_count = 0;
+    for (size_t i = 0; i < range->keys.count; i++) {
+        txn__key_split(range->keys.at[i], &keys[key_count], &qualifier);
+        key_count += !key_count || !base_bytes_eq(keys[key_count], keys[key_count - 1]);
+    }
     const struct tab_snapshot_read read = {
+        .keys = keys,
+        .key_count = key_count,
         .table = tables->data_name,
         .before_us = cell_time_after(range->timestamp),
         .start = from,

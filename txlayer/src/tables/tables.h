@@ -77,6 +77,7 @@ struct txn__data_range {
     uint64_t timestamp;
     size_t rows_max, found_max, bytes_max;
     ch_time until;
+    struct txn__keys keys; /* if there are any, it reads only these, and must ascend */
     uint64_t deletes_from; /* deletes before it may be left out; 0: none is */
 };
 struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__data_range *range,

@@ -10,6 +10,7 @@
 #include "server/lanes.h"
 
 enum { OWNERS_MS = 100 }; /* that the owners of a spread database get to apply their commits */
+enum { KEY_COUNTS = 2 * TXN__KEY_ROWS }; /* rows that the table counts for the cost of one key */
 
 /* Whether this zone's table has all commits up to the timestamp. If not, they are applied without
  * the usual delay, so that a later page finds them there. */
@@ -32,6 +33,19 @@ static CH_WAITS bool table_has_all(struct txn__lead *lead,
            recent.since <= timestamp;
 }
 
+/* Whether the page's rows lie among so many tombstones that scans are the faster way to go on. */
+static bool is_sparse(struct txn__lead *lead, const Strata__Txlayer__V1__ScanRequest *request,
+                      const struct txn__data_range *rest, struct base_arena *arena)
+{
+    struct txn__stretch page = { .from = txn__full_key_in(arena, ch_bytes_of(request->database),
+                                                          ch_bytes_of(request->start)),
+                                 .to = rest->from,
+                                 .keys.max = TXN__PAGE_ROWS };
+    uint64_t floor = txn__conflict_floor(lead->conflict);
+    return rest->timestamp >= floor && txn__gaps_find(lead->gaps, floor, arena, &page) &&
+           page.keys.count && page.credit >= page.keys.count * KEY_COUNTS;
+}
+
 struct base_status txn__read_count(struct txn__lead *lead,
                                    const Strata__Txlayer__V1__ScanRequest *request,
                                    ch_time deadline, struct base_arena *arena,
@@ -47,7 +61,7 @@ struct base_status txn__read_count(struct txn__lead *lead,
     /* A page that is not full has passed many tombstones. Only scans record those as gaps. */
     if (!reply->more || request->descending || !range.found_max || lead->closed ||
         reply->count < (uint64_t)lead->shard->config->count_rows ||
-        base_bytes_cmp(range.from, range.to) >= 0)
+        base_bytes_cmp(range.from, range.to) >= 0 || is_sparse(lead, request, &range, arena))
         return BASE_STATUS_OK;
     ch_time now = ch_now(lead->env);
     ch_time until = now + (deadline - now) / 2;

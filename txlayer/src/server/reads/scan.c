@@ -1,149 +1,61 @@
 /* scan.c: makes one page of a scan: README.md, invariants R1 to R6 and D1 to D4.
  *
- * A page that is not cached (pages.h) is read in parts. Each part comes from the table and is
- * merged with what memory knows of the same keys (merge.h). Before each part the scan jumps over
- * known gaps. After it, ranges without a live row are remembered as gaps for the next scan
- * (gaps.h). A second part costs another trip. So the first part asks for a few more rows than the
- * page lacks, and for as many deleted ones as the last scans met. The next parts ask for more and
- * more.
- *
- * In a spread database, all owners are first asked for what the table may lack (spread/recent.c),
- * and skips take the place of gaps. */
+ * A page that is not cached (pages.h) is read in parts. Each part comes from the table, and is
+ * merged with what the database's owners know of the same keys (owners.h, merge.h). Where earlier
+ * scans have left gaps (gaps.h), a part reads only the keys that may be live. Elsewhere it reads a
+ * range. A second part costs another trip. So the first asks for a few more rows than the page
+ * lacks, and for as many deleted ones as the last scans met. The next ask for more and more. */
 #include <sys/param.h>
 
 #include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "message.h"
-#include "server/lanes.h"
+#include "owners.h"
 
 enum {
     SPARE_ROWS = 64,
     SPARE_SHIFT = 6,
     SPARE_MAX = 8192,
     FEW = 8,
-    SKIP_ROWS_MIN = 16, /* deleted rows at the start of a page that are worth a skip */
-    DEAD_UNIT = 16,     /* of lead->dead_share */
+    GAP_ROWS_MIN = 8,  /* tombstones that are worth a gap of their own */
+    MANY_DEAD = 1024,  /* tombstones of a page, from which on scans take turns */
+    ABSENT_MAX = 1024, /* keys that a page may ask for in vain, before it prefers ranges */
+    DEAD_UNIT = 16,    /* of lead->dead_share */
     DEAD_SHARE_MAX = 8 * DEAD_UNIT,
     DEAD_MEMORY = 8 /* scans */
 };
 
 struct scan {
     struct txn__lead *lead;
-    struct txn__lane *lane; /* NULL: the database is not spread */
-    const Strata__Txlayer__V1__ScanRequest *request;
-    ch_time deadline, until; /* at `until` the page ends with what it has */
-    uint64_t timestamp;
-    struct base_bytes low, high; /* what is left of the range, full keys */
+    struct txn__owners owners;
+    bool descending;
+    ch_time until;              /* then the page ends with what it has */
+    struct base_bytes from, to; /* the places between which the rest of the range lies */
     struct txn__page page;
     size_t spare, looked; /* table rows */
     size_t found_spare;   /* live table rows to ask for, beyond what the page lacks */
-    bool after_gap;       /* `low`, or `high` when descending, is a gap's edge */
-    size_t dead_first;    /* deleted rows before the page's first one */
-    bool busy;            /* an owner had rows of the page that the table lacked */
+    size_t keys_read;     /* in gaps */
+    size_t keys_absent;   /* of those: they are newer than the scan, or have left the table */
+    bool after_gap;       /* a gap ends at `from` */
+    bool busy;            /* the page has rows that the table may lack */
 };
 
 static bool nothing_left(const struct scan *scan)
 {
-    return base_bytes_cmp(scan->low, scan->high) >= 0;
+    return !txn__comes_before(scan->from, scan->to, scan->descending);
 }
 
-/* The edge of the remaining range that moves. */
-static struct base_bytes *edge(struct scan *scan)
+static struct base_bytes full_key(const struct scan *scan, const struct txn__page_row *row,
+                                  struct base_arena *arena)
 {
-    return scan->request->descending ? &scan->high : &scan->low;
+    return txn__full_key_in(arena, ch_bytes_of(scan->owners.request->database), row->key);
 }
 
-/* Asks the owners about the range up to a place. */
-static CH_WAITS struct base_status ask_owners(struct scan *scan, struct base_bytes to,
-                                              uint64_t unchanged_since, struct base_arena *arena,
-                                              struct txn__recent *recent)
-{
-    Strata__Txlayer__V1__ScanRequest part = *scan->request;
-    struct base_bytes low = part.descending ? to : scan->low,
-                      high = part.descending ? scan->high : to;
-    size_t prefix = scan->page.prefix;
-    bool older = unchanged_since < scan->timestamp;
-    part.start = ch_data_of(base_bytes(low.data + prefix, low.len - prefix));
-    part.end = ch_data_of(base_bytes(high.data + prefix, high.len - prefix));
-    part.limit = (uint32_t)(scan->page.row_max - scan->page.count);
-    part.timestamp = older ? scan->timestamp : unchanged_since;
-    return txn__recent_ask(
-        scan->lane, &part, unchanged_since ? TXN__WANT(UNCHANGED) : TXN__WANT(ROWS),
-        older ? unchanged_since : scan->timestamp, scan->deadline, arena, recent);
-}
+/* ---- the size of a part ---- */
 
-/* The owners know of all writes since their map was made. */
-static bool may_skip(const struct scan *scan)
+static size_t rows_lacking(const struct scan *scan)
 {
-    return scan->lane && scan->timestamp >= txn__lane_map(scan->lane)->version;
-}
-
-static CH_WAITS struct base_status use_skip(struct scan *scan)
-{
-    bool down = scan->request->descending;
-    const struct txn__skip *skip =
-        may_skip(scan) ? txn__skips_find(&scan->lane->skips, down, *edge(scan)) : NULL;
-    struct base_bytes to = down ? scan->low : scan->high;
-    struct txn__recent recent;
-    if (!skip)
-        return BASE_STATUS_OK;
-    if (txn__comes_before(base_buf_bytes(&skip->to), to, down))
-        to = base_bytes_dup(scan->page.arena, base_buf_bytes(&skip->to));
-    BASE_TRY(ask_owners(scan, to, skip->timestamp, scan->page.arena, &recent));
-    scan->after_gap = true;
-    *edge(scan) = recent.reached;
-    ch_count(scan->lead->shard->metrics->gap_skips, 1);
-    ch_sim_probe(scan->lead->env, "txlayer skip used");
-    return BASE_STATUS_OK;
-}
-
-static void add_skip(struct scan *scan, struct base_bytes from)
-{
-    const struct txn__page *page = &scan->page;
-    bool down = scan->request->descending;
-    if (!may_skip(scan) || (!scan->after_gap && scan->dead_first < SKIP_ROWS_MIN))
-        return;
-    struct base_bytes to =
-        !page->count
-            ? *edge(scan)
-            : txn__place(page->arena,
-                         txn__full_key_in(page->arena, scan->lane->database, page->rows[0].key),
-                         down, false);
-    txn__skips_add(&scan->lane->skips, down, from, to, scan->timestamp);
-}
-
-static bool skip_gap(struct scan *scan)
-{
-    struct base_bytes to;
-    if (scan->lane || !txn__gaps_skip(scan->lead->gaps, scan->request->descending, *edge(scan),
-                                      scan->timestamp, txn__lead_now(scan->lead), &to))
-        return false;
-    *edge(scan) = base_bytes_dup(scan->page.arena, to);
-    scan->after_gap = true;
-    ch_count(scan->lead->shard->metrics->gap_skips, 1);
-    ch_sim_probe(scan->lead->env, "txlayer gap skipped");
-    return true;
-}
-
-/* Remembers the empty ranges of a part as gaps. A range does not count if the conflict index knows
- * of a write there after the scan's timestamp, decided or in flight. A gap begins at the last write
- * there, not at this scan, so that slightly older scans can use it too. */
-static void claim_gaps(struct scan *scan, const struct txn__part *part)
-{
-    struct txn__lead *lead = scan->lead;
-    uint64_t floor = txn__conflict_floor(lead->conflict);
-    if (scan->lane || scan->timestamp < floor)
-        return;
-    for (size_t i = 0; i < part->run_count; i++) {
-        const struct txn__run *run = &part->runs[i];
-        bool grows = i == 0 && scan->after_gap, last = i + 1 == part->run_count;
-        uint64_t written = txn__conflict_range(lead->conflict, run->low, run->high);
-        if ((run->rows < TXN__GAP_ROWS_MIN && !grows) || written > scan->timestamp)
-            continue;
-        txn__gaps_add(lead->gaps, run->low, run->high, written > floor ? written : floor, run->rows,
-                      txn__lead_now(lead));
-        scan->after_gap = last; /* the next part goes on there */
-    }
+    return scan->page.row_max - scan->page.count;
 }
 
 static size_t few(size_t lacking)
@@ -171,94 +83,180 @@ static void learn_dead_share(const struct scan *scan)
 
 static size_t more(size_t spare)
 {
-    return spare << SPARE_SHIFT < SPARE_MAX ? spare << SPARE_SHIFT : SPARE_MAX;
+    return spare ? MIN(spare << SPARE_SHIFT, SPARE_MAX) : SPARE_ROWS;
 }
 
-/* Whether the part ended because it had enough live table rows, and yet the page lacks some. Then
- * memory knows deletes that are not in the table yet. */
-static bool table_is_behind(const struct scan *scan, const struct txn__data_range *range,
-                            const struct txn__table_row *rows, size_t count)
+/* ---- one part ---- */
+
+static struct txn__part part_to(const struct scan *scan, struct base_bytes to,
+                                struct base_arena *arena)
 {
-    size_t found = 0;
-    for (size_t i = 0; i < count; i++)
-        found += rows[i].seen.found;
-    return found >= range->found_max && !txn__page_full(&scan->page);
+    return (struct txn__part){ .descending = scan->descending,
+                               .from = scan->from,
+                               .to = to,
+                               .timestamp = scan->owners.timestamp,
+                               .looks_max = TXN__PAGE_LOOKS,
+                               .arena = arena };
 }
 
-/* The place up to which writes change a page of a spread database. */
-static struct base_bytes end_of(const struct scan *scan, const struct txn__page *page)
+/* Reads the table's rows of a part. The caller has set the range's order, keys and limits of
+ * rows. */
+static CH_WAITS struct base_status read_table(const struct scan *scan, struct txn__data_range range,
+                                              struct txn__part *part, bool *complete)
 {
-    bool down = scan->request->descending;
-    if (!txn__page_full(page))
-        return down ? scan->low : scan->high;
-    struct base_bytes last = page->rows[page->count - 1].key;
-    return txn__place(page->arena, txn__full_key_in(page->arena, scan->lane->database, last), down,
-                      true);
+    struct txn__table_row *rows;
+    range.from = scan->descending ? part->to : part->from;
+    range.to = scan->descending ? part->from : part->to;
+    range.bulk = scan->owners.request->bulk;
+    range.timestamp = part->timestamp;
+    range.bytes_max = scan->page.byte_max - scan->page.bytes;
+    range.until = scan->until;
+    /* A tombstone matters only if it hides an older row that an owner has told of. */
+    range.deletes_from = part->timestamp + 1;
+    for (size_t i = 0; scan->owners.lane && i < part->recent_count; i++)
+        if (part->recent[i].seen.found)
+            range.deletes_from = MIN(range.deletes_from, part->recent[i].seen.timestamp);
+    BASE_TRY(txn__data_scan(scan->lead->shard->tables, &range, scan->owners.deadline, part->arena,
+                            &rows, &part->count, complete));
+    for (size_t i = 0; range.descending != scan->descending && i < part->count / 2; i++) {
+        struct txn__table_row row = rows[i];
+        rows[i] = rows[part->count - 1 - i];
+        rows[part->count - 1 - i] = row;
+    }
+    part->table = rows;
+    return scan->lead->closed ? txn__lead_gone(scan->lead) : BASE_STATUS_OK;
 }
 
-static void note_busy(struct scan *scan, const struct txn__recent *recent)
+/* Records the gaps of a part whose rows are the page's from `first` on. Among many live rows, only
+ * the gap before the first is of use. */
+static void record_gaps(struct scan *scan, const struct txn__part *part, size_t first, bool by_keys)
 {
-    struct base_bytes end = end_of(scan, &scan->page);
-    for (size_t i = 0; i < recent->count && !scan->busy; i++)
-        scan->busy = (base_bytes_cmp(recent->rows[i].key, end) >= 0) == scan->request->descending;
+    size_t live = scan->page.count - first, dead = part->looks - live;
+    bool sparse = by_keys || dead - part->dead_first >= live * TXN__KEY_ROWS;
+    struct txn__stretch seen = { .descending = scan->descending,
+                                 .from = part->from,
+                                 .to = part->reached,
+                                 .keys.max = sparse ? live : 0,
+                                 .newest = part->timestamp,
+                                 .credit = sparse ? dead : part->dead_first };
+    if (!by_keys && !scan->after_gap && seen.credit < GAP_ROWS_MIN)
+        return;
+    for (size_t i = first; i < scan->page.count; i++) {
+        struct base_bytes key = full_key(scan, &scan->page.rows[i], part->arena);
+        if (!txn__keys_add(&seen.keys, key, part->arena)) {
+            seen.to = txn__place(part->arena, key, scan->descending, false);
+            break;
+        }
+    }
+    txn__gaps_add(scan->lead->gaps, &seen, txn__conflict_floor(scan->lead->conflict));
+    scan->after_gap = sparse;
 }
 
-static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_arena *scratch)
+/* Adds a part's rows to the page, and moves the scan behind them. */
+static void take_part(struct scan *scan, struct txn__part *part, bool by_keys)
 {
-    bool down = scan->request->descending, complete;
-    size_t lacking = scan->page.row_max - scan->page.count, count;
-    struct txn__recent recent = { .reached = down ? scan->low : scan->high };
-    /* First, or a row that is applied in between would be in neither place. */
-    if (scan->lane && !txn__recent_none(scan->lane, scan->timestamp))
-        BASE_TRY(ask_owners(scan, recent.reached, 0, scratch, &recent));
-    struct txn__data_range range = {
-        .from = down ? recent.reached : scan->low,
-        .to = down ? scan->high : recent.reached,
-        .descending = down,
-        .bulk = scan->request->bulk,
-        .timestamp = scan->timestamp,
+    size_t first = scan->page.count;
+    txn__merge(part, &scan->page);
+    record_gaps(scan, part, first, by_keys);
+    for (size_t i = 0; i < part->recent_count && !scan->busy; i++)
+        scan->busy = txn__key_before(part->recent[i].key, part->reached, scan->descending);
+    scan->from = base_bytes_dup(scan->page.arena, part->reached);
+    scan->looked += part->looks;
+}
+
+static CH_WAITS struct base_status read_range(struct scan *scan, struct base_arena *scratch)
+{
+    size_t lacking = rows_lacking(scan), found = 0;
+    struct txn__part part = part_to(scan, scan->to, scratch);
+    const struct txn__data_range range = {
+        .descending = scan->descending,
         .rows_max =
             lacking + (scan->spare ? scan->spare : few(lacking) + likely_dead(scan, lacking)),
         .found_max = lacking + (scan->found_spare ? scan->found_spare : few(lacking)),
-        .bytes_max = scan->page.byte_max - scan->page.bytes,
-        .until = scan->until,
-        .deletes_from = recent.count ? 0 : scan->timestamp + 1
     };
-    struct txn__table_row *rows;
-    BASE_TRY(txn__data_scan(scan->lead->shard->tables, &range, scan->deadline, scratch, &rows,
-                            &count, &complete));
-    if (scan->lead->closed)
-        return txn__lead_gone(scan->lead);
-    struct txn__part part = { .descending = down,
-                              .from = *edge(scan),
-                              .to = recent.reached,
-                              .timestamp = scan->timestamp,
-                              .table = rows,
-                              .count = count,
-                              .looks_max = TXN__PAGE_LOOKS,
-                              .arena = scratch };
+    bool complete;
+    BASE_TRY(txn__owners_rows(&scan->owners, lacking, NULL, &part));
+    BASE_TRY(read_table(scan, range, &part, &complete));
     if (!complete)
-        part.to = txn__place(scratch, rows[count - 1].key, down, true);
-    txn__merge_recent(&part, recent.rows, recent.count);
-    for (size_t i = 0; !scan->page.count && i < part.count && !part.table[i].seen.found; i++)
-        scan->dead_first++;
-    txn__merge(scan->lane ? NULL : scan->lead->rows, &part, &scan->page);
-    claim_gaps(scan, &part);
-    if (recent.count)
-        note_busy(scan, &recent);
-    *edge(scan) = base_bytes_dup(scan->page.arena, part.reached);
-    scan->looked += part.looks;
-    scan->spare = scan->spare ? more(scan->spare) : SPARE_ROWS;
-    if (table_is_behind(scan, &range, rows, count))
-        scan->found_spare = scan->found_spare ? more(scan->found_spare) : SPARE_ROWS;
+        part.to = txn__place(scratch, part.table[part.count - 1].key, scan->descending, true);
+    for (size_t i = 0; i < part.count; i++)
+        found += part.table[i].seen.found;
+    take_part(scan, &part, false);
+    scan->spare = more(scan->spare);
+    if (found >= range.found_max) /* if the page still lacks rows, the table lacks deletes */
+        scan->found_spare = more(scan->found_spare);
     return BASE_STATUS_OK;
 }
+
+static CH_WAITS struct base_status read_keys(struct scan *scan, const struct txn__stretch *stretch,
+                                             struct base_arena *scratch)
+{
+    bool down = scan->descending, complete = false;
+    struct txn__keys keys = stretch->keys;
+    struct txn__part part = part_to(scan, stretch->to, scratch);
+    BASE_TRY(txn__owners_rows(&scan->owners, rows_lacking(scan), &keys, &part));
+    while (keys.count && !txn__key_before(keys.at[keys.count - 1], part.to, down))
+        keys.count--;
+    struct base_bytes *sorted = BASE_NEW_ARRAY(scratch, struct base_bytes, keys.count);
+    for (size_t count = keys.count; count && !complete;) {
+        const struct txn__data_range range = { .keys = { sorted, count },
+                                               .rows_max = count,
+                                               .found_max = SIZE_MAX };
+        for (size_t i = 0; i < count; i++)
+            sorted[i] = keys.at[down ? count - 1 - i : i];
+        BASE_TRY(read_table(scan, range, &part, &complete));
+        scan->keys_absent += complete ? count - part.count : 0;
+        if (complete || count == 1)
+            break;
+        if (!down) {
+            part.to = txn__place(scratch, part.table[part.count - 1].key, down, true);
+            break;
+        }
+        /* The table reads keys upwards, so it has left out those that come first. */
+        count = MIN(part.count, count / 2);
+        part.to = keys.at[count - 1];
+    }
+    take_part(scan, &part, true);
+    ch_count(scan->lead->shard->metrics->gap_skips, 1);
+    ch_sim_probe(scan->lead->env,
+                 scan->owners.lane ? "txlayer spread gap skipped" : "txlayer gap skipped");
+    return BASE_STATUS_OK;
+}
+
+/* Reads by keys if that call gets as far as one for a range would. Otherwise it skips only to the
+ * first key. */
+static CH_WAITS struct base_status scan_part(struct scan *scan, struct base_arena *scratch)
+{
+    size_t lacking = rows_lacking(scan);
+    struct txn__stretch stretch = { .descending = scan->descending,
+                                    .from = scan->from,
+                                    .to = scan->to,
+                                    .keys.max = lacking + few(lacking) +
+                                                MIN(2 * scan->keys_read, SPARE_MAX) };
+    if (!txn__gaps_find(scan->lead->gaps, txn__owners_floor(&scan->owners), scratch, &stretch))
+        return read_range(scan, scratch);
+    BASE_TRY(txn__owners_update(&scan->owners, scratch, &stretch));
+    bool far =
+        base_bytes_eq(stretch.to, scan->to) || stretch.credit + stretch.keys.count >= lacking;
+    bool only_skips = stretch.keys.count && (!far || scan->keys_absent > ABSENT_MAX);
+    if (only_skips) {
+        stretch.to = txn__place(scratch, stretch.keys.at[0], scan->descending, false);
+        stretch.keys.count = 0;
+    }
+    if (base_bytes_eq(stretch.from, stretch.to))
+        return read_range(scan, scratch);
+    scan->keys_read += stretch.keys.count;
+    BASE_TRY(read_keys(scan, &stretch, scratch));
+    return only_skips ? read_range(scan, scratch) : BASE_STATUS_OK;
+}
+
+/* ---- the page ---- */
 
 /* A page takes a part of the time that is left, so that its rows still reach the client. */
 static void take_time(struct scan *scan)
 {
     ch_time now = ch_now(scan->lead->env);
-    scan->until = now + (scan->deadline - now) / TXN__PAGE_TIME_DIVISOR;
+    scan->until = now + (scan->owners.deadline - now) / TXN__PAGE_TIME_DIVISOR;
 }
 
 /* The page has cost enough and ends here. */
@@ -289,9 +287,6 @@ static CH_WAITS struct base_status pass_over(struct scan *scan, struct base_aren
         status = txn__lead_gone(lead);
     /* The wait must not use up the page's time, or the page could end without progress. */
     take_time(scan);
-    skip_gap(scan);
-    if (!base_failed(status) && !nothing_left(scan))
-        status = use_skip(scan);
     while (!base_failed(status) && !is_over(scan)) {
         status = scan_part(scan, scratch);
         base_arena_reset(scratch);
@@ -305,84 +300,69 @@ static CH_WAITS struct base_status scan_parts(struct scan *scan)
     struct base_status status = BASE_STATUS_OK;
     struct base_arena scratch = { 0 };
     struct txn__pin pin;
-    struct base_bytes from = *edge(scan);
-    BASE_TRY(use_skip(scan));
     txn__rows_pin(scan->lead->rows, &pin);
     do {
-        skip_gap(scan);
-        if (!nothing_left(scan))
-            status =
-                scan->spare > SPARE_ROWS ? pass_over(scan, &scratch) : scan_part(scan, &scratch);
+        bool many = scan->spare > SPARE_ROWS || scan->keys_read > scan->page.count + MANY_DEAD;
+        status = many ? pass_over(scan, &scratch) : scan_part(scan, &scratch);
         base_arena_reset(&scratch);
     } while (!base_failed(status) && !is_over(scan));
     txn__rows_unpin(scan->lead->rows, &pin);
     base_arena_free(&scratch);
     learn_dead_share(scan);
-    if (!base_failed(status))
-        add_skip(scan, from);
     return status;
 }
 
-/* Whether a page that is right at `cached_at` is also right at the scan's timestamp, by the
- * conflict indexes of all owners (S10). Those may lack what was written under an earlier map. */
-static CH_WAITS struct base_status confirm_page(struct scan *scan, const struct txn__page *page,
-                                                uint64_t cached_at, bool *right)
+/* Takes a page that is right at `cached_at`, if its range is the same at the scan's timestamp (R6,
+ * S10). */
+static CH_WAITS struct base_status take_cached(struct scan *scan, const struct txn__page *page,
+                                               uint64_t cached_at, bool *taken)
 {
-    bool down = scan->request->descending;
-    struct base_bytes to = end_of(scan, page);
-    struct txn__recent recent;
-    *right = cached_at == scan->timestamp;
-    if (*right || MIN(cached_at, scan->timestamp) < txn__lane_map(scan->lane)->version)
-        return BASE_STATUS_OK;
-    BASE_TRY(ask_owners(scan, to, cached_at, page->arena, &recent));
-    *right = !txn__comes_before(recent.reached, to, down);
-    ch_sim_probe(scan->lead->env,
-                 *right ? "txlayer cached page confirmed" : "txlayer cached page outdated");
+    struct base_bytes end = scan->to;
+    if (txn__page_full(page))
+        end = txn__place(page->arena, full_key(scan, &page->rows[page->count - 1], page->arena),
+                         scan->descending, true);
+    struct txn__stretch same = { scan->descending, scan->from, end, .oldest = cached_at,
+                                 .newest = cached_at };
+    BASE_TRY(txn__owners_update(&scan->owners, page->arena, &same));
+    *taken = base_bytes_eq(same.to, end);
+    if (scan->owners.lane && cached_at != scan->owners.timestamp)
+        ch_sim_probe(scan->lead->env,
+                     *taken ? "txlayer cached page confirmed" : "txlayer cached page outdated");
+    if (*taken) {
+        scan->page = *page;
+        scan->from = end;
+        ch_count(scan->lead->shard->metrics->cached_scans, 1);
+        ch_sim_probe(scan->lead->env, "txlayer cached page used");
+    }
     return BASE_STATUS_OK;
 }
 
-/* An outdated page of a spread database costs a question, so that of a busy range is not cached. */
 static CH_WAITS struct base_status fill_page(struct scan *scan)
 {
     struct txn__lead *lead = scan->lead;
     const struct txn__page_scan asked = { .conflict = lead->conflict,
                                           .owner = lead->id,
-                                          .low = scan->low,
-                                          .high = scan->high,
-                                          .descending = scan->request->descending,
-                                          .timestamp = scan->timestamp,
-                                          .partial = scan->lane != NULL };
+                                          .low = scan->descending ? scan->to : scan->from,
+                                          .high = scan->descending ? scan->from : scan->to,
+                                          .descending = scan->descending,
+                                          .timestamp = scan->owners.timestamp,
+                                          .partial = scan->owners.lane != NULL };
     struct txn__page cached = scan->page;
     uint64_t cached_at = txn__pages_get(lead->shard->pages, &asked, &cached);
-    bool right = cached_at != 0;
-    if (right && scan->lane)
-        BASE_TRY(confirm_page(scan, &cached, cached_at, &right));
-    if (right) {
-        scan->page = cached;
-        scan->low = scan->high; /* a full page says by itself where the rest begins */
-        ch_count(lead->shard->metrics->cached_scans, 1);
-        ch_sim_probe(lead->env, "txlayer cached page used");
-        return BASE_STATUS_OK;
-    }
-    if (cached_at)
+    if (cached_at) {
+        bool taken;
+        BASE_TRY(take_cached(scan, &cached, cached_at, &taken));
+        if (taken)
+            return BASE_STATUS_OK;
         txn__pages_drop(lead->shard->pages, &asked, &scan->page);
+    }
     BASE_TRY(scan_parts(scan));
-    if (!scan->busy && !scan->request->bulk && (txn__page_full(&scan->page) || nothing_left(scan)))
+    /* An outdated page costs a question to the other owners, so that of a busy range is not
+     * cached. */
+    if (!(asked.partial && scan->busy) && !scan->owners.request->bulk &&
+        (txn__page_full(&scan->page) || nothing_left(scan)))
         txn__pages_put(lead->shard->pages, &asked, &scan->page);
     return BASE_STATUS_OK;
-}
-
-/* ---- the reply ---- */
-
-/* Where the rest of the range begins; descending: where it ends. */
-static struct base_bytes next_of(struct scan *scan)
-{
-    const struct txn__page *page = &scan->page;
-    struct base_bytes full = *edge(scan);
-    if (txn__page_full(page))
-        return txn__place(page->arena, page->rows[page->count - 1].key, scan->request->descending,
-                          true);
-    return base_bytes(full.data + page->prefix, full.len - page->prefix);
 }
 
 struct base_status txn__read_scan(struct txn__lead *lead,
@@ -392,12 +372,13 @@ struct base_status txn__read_scan(struct txn__lead *lead,
     struct base_bytes database = ch_bytes_of(request->database);
     size_t limit = request->limit;
     size_t most = request->count_only ? (size_t)lead->shard->config->count_rows : TXN__PAGE_ROWS;
+    struct base_bytes low = txn__full_key_in(arena, database, ch_bytes_of(request->start));
+    struct base_bytes high = txn__full_end_in(arena, database, ch_bytes_of(request->end));
     struct scan scan = {
         .lead = lead,
-        .request = request,
-        .deadline = deadline,
-        .low = txn__full_key_in(arena, database, ch_bytes_of(request->start)),
-        .high = txn__full_end_in(arena, database, ch_bytes_of(request->end)),
+        .descending = request->descending,
+        .from = request->descending ? high : low,
+        .to = request->descending ? low : high,
         .page = { .arena = arena,
                   .prefix = database.len + 1,
                   .keys_only = request->keys_only,
@@ -413,18 +394,18 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                                     .alone = request->own,
                                     .timestamp = request->timestamp };
     struct base_status status = txn__read_begin(lead, &reading, deadline);
-    scan.lane = reading.lane;
-    scan.timestamp = reading.timestamp;
+    scan.owners = (struct txn__owners){ lead, reading.lane, request, reading.timestamp, deadline };
     if (!base_failed(status) && request->timestamp)
-        status = txn__history_check(lead, database, scan.timestamp, deadline);
+        status = txn__history_check(lead, database, reading.timestamp, deadline);
     take_time(&scan);
     if (!base_failed(status) && !nothing_left(&scan))
         status = fill_page(&scan);
     if (base_failed(status))
         return status;
-    reply->read_at = scan.timestamp;
+    reply->read_at = reading.timestamp;
     reply->more = txn__page_full(&scan.page) || !nothing_left(&scan);
     if (reply->more)
-        reply->next = ch_data_of(next_of(&scan));
+        reply->next = ch_data_of(
+            base_bytes(scan.from.data + scan.page.prefix, scan.from.len - scan.page.prefix));
     return txn__read_along(lead, request, &scan.page, deadline, reply);
 }

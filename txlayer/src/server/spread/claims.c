@@ -83,7 +83,6 @@ static void take_decided(struct txn__lead *lead, const txn__decided *decided)
     if (decided->timestamp && claim->op->map) {
         lane->mapped_at = ch_now(lead->env);
         lane->load.mixed = lane->last_load.mixed = true;
-        txn__skips_free(&lane->skips);
         lane->applied_to = 0;
     }
     txn__claim_free(claim);

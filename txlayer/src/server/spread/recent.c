@@ -1,5 +1,7 @@
 /* recent.c: the RPC Recent, from both sides: SPREAD.md, S5 and S9. The owners of a spread database
  * share one data table in each zone, and each has only its own newest rows in memory. */
+#include <sys/param.h>
+
 #include "chassis/sim.h"
 #include "server/lanes.h"
 
@@ -65,6 +67,20 @@ static void put_rows(struct txn__lane *lane, struct gathering *g, struct base_by
     base_buf_free(&g->rows);
 }
 
+static void put_changed(const struct txn__lead *lead, const request_t *request,
+                        struct base_bytes low, struct base_bytes high, struct base_arena *arena,
+                        reply_t *reply)
+{
+    struct txn__keys keys = { .max = request->name_changed
+                                         ? MIN(request->scan->limit, TXN__PAGE_LOOKS)
+                                         : 0 };
+    reply->reached = ch_data_of(txn__conflict_unchanged(
+        lead->conflict, low, high, request->scan->descending, request->after, &keys, arena));
+    reply->changed = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, keys.count);
+    for (size_t i = 0; i < keys.count; i++)
+        reply->changed[reply->n_changed++] = ch_data_of(keys.at[i]);
+}
+
 struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *request,
                                       bool at_once, ch_time deadline, struct base_arena *arena,
                                       reply_t *reply)
@@ -90,8 +106,7 @@ struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *r
     struct base_bytes low = txn__full_key_in(arena, reading.database, ch_bytes_of(scan->start)),
                       high = txn__full_end_in(arena, reading.database, ch_bytes_of(scan->end));
     if (request->want == TXN__WANT(UNCHANGED))
-        reply->reached = ch_data_of(txn__conflict_unchanged(
-            lead->conflict, low, high, scan->descending, request->after, arena));
+        put_changed(lead, request, low, high, arena, reply);
     else
         put_rows(reading.lane, &(struct gathering){ scan, arena, reply }, low, high);
     reply->applied = request->want == TXN__WANT(ROWS) && txn__settled_in_table(&reading);
@@ -114,6 +129,10 @@ static void join(const struct txn__question *questions, size_t count, bool desce
             recent->reached = ch_bytes_of(reply->reached);
         recent->since = reply->since > recent->since ? reply->since : recent->since;
         recent->applied = recent->applied && reply->applied;
+        for (size_t k = 0; k < reply->n_changed; k++) {
+            BASE_GROW(arena, recent->changed.at, recent->changed.count);
+            recent->changed.at[recent->changed.count++] = ch_bytes_of(reply->changed[k]);
+        }
         for (size_t r = 0; r < reply->n_rows; r++) {
             const row_t *row = reply->rows[r];
             recent->rows[recent->count++] = (struct txn__table_row){
@@ -144,6 +163,7 @@ struct base_status txn__recent_ask(struct txn__lane *lane, const scan_t *scan,
         request->zone = ch_data_str(shard->zone);
         request->want = want;
         request->after = after;
+        request->name_changed = want == TXN__WANT(UNCHANGED);
     }
     bool brief = !scan->bulk && (want == TXN__WANT(ROWS) || want == TXN__WANT(UNCHANGED));
     if (!brief || !txn__round_ask(lane, questions + 1, count - 1, deadline, arena))

@@ -36,6 +36,7 @@ static void add(struct txn__round *round, const Strata__Txlayer__V1__RecentReque
     struct base_arena *arena = &round->arena;
     Strata__Txlayer__V1__RecentRequest *copy = TXN__MESSAGE(arena, RecentRequest, recent_request);
     copy->want = request->want;
+    copy->name_changed = request->name_changed;
     copy->after = request->after;
     copy->scan = TXN__MESSAGE(arena, ScanRequest, scan_request);
     copy->scan->timestamp = request->scan->timestamp;
