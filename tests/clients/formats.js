@@ -172,6 +172,13 @@ async function makeUnfinished() {
 }
 const undeleted = () => strata('gql', 'SELECT COUNT(*) AS n FROM Old', '--project', 'bulk').trim();
 
+// Level 6: a history file, with the cities that were overwritten or deleted.
+async function makeHistory() {
+  const tasks = strata('ps').match(/^tabletserver\/\d+(?=.* running )/gm);
+  const exists = () => tasks.some(task => /^strata_tablet_history_bytes [1-9]/m.test(strata('page', task, 'metrics')));
+  await until(exists).catch(() => until('a history file exists', exists)); // a flush and a merge may take over 90 s
+}
+
 // An archive has the answers of its release. So a question may be added here, but not changed.
 async function answers() {
   const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
@@ -226,6 +233,7 @@ async function write(folder) {
   await makeAccounts();
   await addUser();
   await transfer(8);
+  await makeHistory();
   await promisify(execFile)(`${bin}/strata`, ['down']); // tabletservers flush, and the clients see their connections end
   bin = built;
   up();

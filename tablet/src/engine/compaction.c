@@ -128,11 +128,12 @@ struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t 
     struct tab_shape shape = { 0 };
     for (size_t i = 0; i < count; i++) {
         if (files[i].history)
-            shape.base_bytes += files[i].bytes;
+            shape.history_bytes += files[i].bytes;
         else
             add_group(&shape, files, count, i);
         shape.bytes += files[i].bytes + files[i].foreign;
     }
+    shape.base_bytes += shape.history_bytes;
     return shape;
 }
 

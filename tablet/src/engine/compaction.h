@@ -44,6 +44,7 @@ struct tab_shape {
     size_t depth; /* files of the group that has the most: a scan reads so many side by side */
     uint64_t bytes;
     uint64_t base_bytes; /* own rows in each group's largest file; the others may replace these */
+    uint64_t history_bytes; /* own rows in history files; they count as base_bytes too */
 };
 struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t count);
 

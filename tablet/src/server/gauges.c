@@ -6,7 +6,7 @@
 static void merge_gauges(struct ch_env *env, const struct tab_server *server)
 {
     size_t most = 0, backlog = 0;
-    uint64_t bytes = 0, base_bytes = 0;
+    uint64_t bytes = 0, base_bytes = 0, history_bytes = 0;
     for (size_t i = 0; i < server->tablet_count; i++) {
         const struct tab_tablet *tablet = server->tablets[i];
         if (tablet->state != TAB_SERVING)
@@ -15,11 +15,13 @@ static void merge_gauges(struct ch_env *env, const struct tab_server *server)
         most = MAX(most, shape.depth);
         bytes += shape.bytes;
         base_bytes += shape.base_bytes;
+        history_bytes += shape.history_bytes;
         backlog += tablet->compacting || tab_tablet_merge_need(tablet);
     }
     ch_gauge(env, "strata_tablet_compaction_backlog", "", "Tablets due for compaction")->value =
         (int64_t)backlog;
-    ch_gauge(env, "strata_tablet_files", "", "Most SSTables of any tablet")->value = (int64_t)most;
+    ch_gauge(env, "strata_tablet_files", "", "Most SSTables of any tablet, without history files")
+        ->value = (int64_t)most;
     ch_gauge(env, "strata_tablet_files_limit", "",
              "Number of SSTables at which a tablet cannot flush")
         ->value = TAB_DEPTH_MAX;
@@ -27,8 +29,11 @@ static void merge_gauges(struct ch_env *env, const struct tab_server *server)
              "Size of all SSTables. A shared file counts once for each of its tablets")
         ->value = (int64_t)bytes;
     ch_gauge(env, "strata_tablet_base_bytes", "",
-             "Total size of the largest SSTable of each locality group")
+             "Total size of the largest SSTable of each locality group, and of history files")
         ->value = (int64_t)base_bytes;
+    ch_gauge(env, "strata_tablet_history_bytes", "",
+             "Size of the SSTables that hold only old versions of Datastore's rows")
+        ->value = (int64_t)history_bytes;
 }
 
 void tab_server_gauges(struct ch_env *env, void *self)
