@@ -67,6 +67,7 @@ struct qry_server {
     struct ch_client_cache *peers; /* the job's other tasks, as needed (pass.c) */
     struct build *builds;          /* under way here (build.c) */
     struct qry_changed *changed;   /* databases written to lately (upkeep.c) */
+    struct qry_changed *expiring;  /* those of them that got an unindexed expiry */
     struct qry_declared *declared; /* NULL, or an emulator's index files (declared.h) */
     struct base_buf reset_mark;    /* of the list of databases that the last reset emptied */
     struct qry_ledger *ledger;     /* NULL: this server keeps none */

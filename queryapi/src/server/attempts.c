@@ -10,6 +10,7 @@
 #include "request/heat.h"
 #include "request/locks.h"
 #include "run/fence.h"
+#include "upkeep/upkeep.h"
 
 /* An entity's rows do not grow beyond this, so that one commit can delete them. There each row also
  * has its group, which is shorter than its key. Indexes that are built later add 2 MiB. */
@@ -159,6 +160,8 @@ static struct base_status add_writes(struct qry_committing *c, struct qry_change
         change->changed = true;
         if (c->happened_at)
             return status;
+        c->expires_unindexed |=
+            qry_expires_unindexed(c->definitions->settings, change->key, change->entity, arena);
         status = qry_entries_of(change->entity, users, c->definitions->indexes,
                                 c->definitions->count, arena, &new);
     }

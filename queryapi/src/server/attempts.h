@@ -33,6 +33,7 @@ struct qry_committing {
     struct txn_guess *guess; /* NULL: they were read */
     struct txn_write *writes;
     size_t write_count, write_cap;
+    bool expires_unindexed; /* some try has written such an entity (upkeep.h) */
 };
 
 /* Checks the mutations and lays them out, before the first try. */

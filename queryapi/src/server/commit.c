@@ -342,7 +342,7 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
     if (!base_failed(status) && !c.happened_at && !c.repeated)
         charge(&c);
     if (c.write_count > 0)
-        qry_upkeep_changed(request);
+        qry_upkeep_changed(request, c.expires_unindexed);
     ch_count(request->server->commits, 1);
     return status;
 }

@@ -3,14 +3,15 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uthash.h>
 
+#include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "entity/rows.h"
 #include "request/stall.h"
 
 enum {
-    LOOK_S = 60,     /* at least so often */
     LOOK_ROWS = 100, /* a page */
     SLICE_S = 5,     /* after which a new setting counts */
     PAGE_S = 60,     /* a page's deadline */
@@ -88,21 +89,23 @@ struct qry_changed {
     UT_hash_handle hh;
 };
 
-static void remember(struct qry_server *server, const char *database)
+static void remember(struct qry_changed **all, const char *database)
 {
     struct qry_changed *changed;
-    HASH_FIND_STR(server->changed, database, changed);
-    if (changed || HASH_COUNT(server->changed) >= CHANGED_MAX)
+    HASH_FIND_STR(*all, database, changed);
+    if (changed || HASH_COUNT(*all) >= CHANGED_MAX)
         return;
     changed = base_calloc(1, sizeof(*changed));
     changed->database = base_strdup(database);
-    HASH_ADD_KEYPTR(hh, server->changed, changed->database, strlen(changed->database), changed);
+    HASH_ADD_KEYPTR(hh, *all, changed->database, strlen(changed->database), changed);
 }
 
-void qry_upkeep_changed(struct qry_request *request)
+void qry_upkeep_changed(struct qry_request *request, bool expires_unindexed)
 {
     if (!request->scope.own)
-        remember(request->server, request->database);
+        remember(&request->server->changed, request->database);
+    if (expires_unindexed)
+        remember(&request->server->expiring, request->database);
 }
 
 static void forget(struct qry_changed **all)
@@ -119,23 +122,25 @@ static void forget(struct qry_changed **all)
 void qry_upkeep_free(struct qry_server *server)
 {
     forget(&server->changed);
+    forget(&server->expiring);
 }
 
 /* Lists the databases that were written to. Those written to from now on are remembered anew,
  * because the rows below may be older than that. */
-static CH_WAITS struct base_status list_changed(struct qry_server *server)
+static CH_WAITS struct base_status list_changed(struct qry_server *server, const struct work *work,
+                                                struct qry_changed **remembered)
 {
     struct base_arena arena = { 0 };
-    struct qry_changed *all = server->changed, *changed, *next;
+    struct qry_changed *all = *remembered, *changed, *next;
     struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, HASH_COUNT(all) + 1);
-    struct txn_commit commit = { .writes = writes };
+    struct txn_commit commit = { .writes = writes, .frees = work == &works[EXPIRY] };
     struct base_status status = BASE_STATUS_OK;
-    server->changed = NULL;
+    *remembered = NULL;
     HASH_ITER(hh, all, changed, next)
     {
         writes[commit.write_count++] =
-            (struct txn_write){ .key = key_of(&arena, works[STATISTICS].listed,
-                                              base_bytes_str(changed->database)),
+            (struct txn_write){ .key =
+                                    key_of(&arena, work->listed, base_bytes_str(changed->database)),
                                 .value = BASE_BYTES_LIT("1") };
     }
     if (commit.write_count > 0)
@@ -143,7 +148,7 @@ static CH_WAITS struct base_status list_changed(struct qry_server *server)
     if (base_failed(status)) {
         HASH_ITER(hh, all, changed, next)
         {
-            remember(server, changed->database);
+            remember(remembered, changed->database);
         }
     }
     forget(&all);
@@ -156,10 +161,10 @@ static CH_WAITS struct base_status list_changed(struct qry_server *server)
 bool qry_round_rest(struct qry_round *round)
 {
     struct ch_env *env = round->request.server->env;
-    ch_time now = ch_now(env), rest = (now - round->since) * RESTS;
+    ch_time now = ch_now(env), rest = (now - round->since) * (RESTS >> round->haste);
     rest = rest < REST_MAX_S * CH_S ? rest : REST_MAX_S * CH_S;
     base_arena_reset(&round->page);
-    enum ch_outcome outcome = ch_sleep_until(env, now + rest);
+    enum ch_outcome outcome = ch_sleep_until(env, MIN(now + rest, round->until));
     round->since = ch_now(env);
     round->request.deadline = round->since + PAGE_S * CH_S;
     return outcome == CH_TIMEOUT && round->since < round->until;
@@ -292,14 +297,16 @@ static CH_WAITS struct base_status do_round(struct qry_round *round, const struc
         base_buf_put_bytes(&round->state, state);
     if (rows.values[PLACE].found)
         base_buf_put_bytes(&round->place, rows.values[PLACE].value);
-    uint64_t now =
+    round->began =
         is_ahead(server->env, rows.read_at) ? (uint64_t)ch_wall_us(server->env) : rows.read_at;
     round->listed = rows.values[LISTED].timestamp;
     struct base_status status = run_in_generation(round, work);
     bool again = qry_is_transient(&status); /* as soon as somebody looks */
     if (ch_cancelled() || (again && round->state.len == 0 && round->place.len == 0))
         return status;
-    struct base_status ended = end_round(round, &rows, again ? began : now);
+    struct base_status ended =
+        end_round(round, &rows, again || round->unfinished ? began : round->began);
+    round->unfinished &= !base_failed(ended);
     if (!base_failed(status))
         return ended;
     base_status_free(&ended);
@@ -326,6 +333,7 @@ void qry_round_close(struct qry_round *round)
     ch_account_enter(NULL);
     base_buf_free(&round->state);
     base_buf_free(&round->place);
+    base_buf_free(&round->backlog);
     base_arena_free(&round->page);
 }
 
@@ -361,7 +369,23 @@ struct looking {
     struct base_status failure; /* the latest */
     ch_time failure_until;      /* a round that is not repeated at once counts as failed so long */
     bool failed, busy;          /* in this look: something failed; a round was left to another */
+    bool unfinished;            /* a round of this look */
+    ch_time behind;             /* the most of this look's rounds */
+    ch_time behind_until;       /* the report lasts while another server may be taking over */
+    char falls_behind[80];      /* the name of that trouble */
 };
+
+/* Reports the database that is furthest behind. */
+static void note_unfinished(struct looking *looking, const struct qry_round *round)
+{
+    struct ch_env *env = looking->server->env;
+    looking->unfinished = true;
+    if (round->behind <= looking->behind)
+        return;
+    looking->behind = round->behind;
+    looking->behind_until = ch_in(env, QRY_LOOK_S * CH_S);
+    ch_trouble_ahead(env, looking->falls_behind, "%.*s", BASE_FMT(base_buf_bytes(&round->backlog)));
+}
 
 /* Takes the status. */
 static void note_failure(struct looking *looking, struct base_status status)
@@ -383,12 +407,15 @@ static CH_WAITS void try_round(struct looking *looking, struct base_arena *arena
     qry_round_open(&round, server, database);
     round.every = every_of(server, work);
     if (!work->for_changes) /* else half a round is worth nothing */
-        round.until = ch_in(server->env, round.every > LOOK_S * CH_S ? round.every : LOOK_S * CH_S);
+        round.until =
+            ch_in(server->env, round.every > QRY_LOOK_S * CH_S ? round.every : QRY_LOOK_S * CH_S);
     struct base_status status = take_lock(&round, work, &lock, &busy);
     if (!base_failed(status) && !busy)
         status = do_round(&round, work, arena);
     if (lock)
         ch_lock_free(lock);
+    if (round.unfinished)
+        note_unfinished(looking, &round);
     qry_round_close(&round);
     looking->busy |= busy;
     if (!base_failed(status))
@@ -397,7 +424,7 @@ static CH_WAITS void try_round(struct looking *looking, struct base_arena *arena
         ch_warn(server->env, "%s in database %s: %s", work->name, database,
                 base_status_text(&status));
     if (!qry_is_transient(&status))
-        looking->failure_until = ch_in(server->env, round.every + LOOK_S * CH_S);
+        looking->failure_until = ch_in(server->env, round.every + QRY_LOOK_S * CH_S);
     note_failure(looking, base_status_wrap(status, "database %s", database));
 }
 
@@ -468,7 +495,7 @@ static CH_WAITS bool wait_to_look(struct qry_server *server, const struct work *
 {
     struct ch_env *env = server->env;
     for (ch_time since = ch_now(env);;) {
-        ch_time every = every_of(server, work), most = LOOK_S * CH_S, now = ch_now(env);
+        ch_time every = every_of(server, work), most = QRY_LOOK_S * CH_S, now = ch_now(env);
         ch_time next = since + (every > 0 && every < most ? every : most);
         if (now >= next)
             return true;
@@ -484,11 +511,16 @@ static void run(void *arg)
     struct looking looking = *(struct looking *)arg;
     free(arg);
     struct ch_env *env = looking.server->env;
-    while (wait_to_look(looking.server, looking.work)) {
+    snprintf(looking.falls_behind, sizeof(looking.falls_behind), "%s falls behind",
+             looking.work->shown);
+    while (looking.unfinished ? !ch_cancelled() : wait_to_look(looking.server, looking.work)) {
         struct base_status status = BASE_STATUS_OK;
-        looking.failed = looking.busy = false;
+        looking.failed = looking.busy = looking.unfinished = false;
+        looking.behind = 0;
         if (looking.work->for_changes)
-            status = list_changed(looking.server);
+            status = list_changed(looking.server, looking.work, &looking.server->changed);
+        else if (looking.work == &works[EXPIRY])
+            status = list_changed(looking.server, looking.work, &looking.server->expiring);
         if (!base_failed(status) && every_of(looking.server, looking.work) > 0)
             status = look(&looking);
         if (base_failed(status) && !ch_cancelled())
@@ -497,6 +529,8 @@ static void run(void *arg)
             note_failure(&looking, status);
         if (!looking.failed && ch_now(env) >= looking.failure_until)
             base_status_free(&looking.failure);
+        if (!looking.behind && ch_now(env) >= looking.behind_until)
+            ch_trouble_over(env, looking.falls_behind);
         /* Servers may fail by turns, so a round that was left to another proves nothing. */
         if (base_failed(looking.failure) || !looking.busy)
             qry_stall_note(env, &looking.stall, &looking.failure);
