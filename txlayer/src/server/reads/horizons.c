@@ -31,7 +31,7 @@ struct txn__collected {
     uint64_t changed; /* no commit is later */
     struct txn__horizon told;
     ch_time due, pause;
-    ch_time troubled_since; /* 0: its last turn went well */
+    ch_time fails_since, behind_since; /* 0: not in its last turn */
     size_t len;
     uint8_t name[];
 };
@@ -131,6 +131,30 @@ static void went_well(struct collector *collector, const void *culprit, ch_time 
         ch_trouble_over(collector->lead->env, collector->trouble);
 }
 
+/* A zone that copies is no failure, and the sweep reports its own. */
+static void report(struct collector *collector, struct txn__collected *database,
+                   const struct base_status *status, uint64_t overdue_bytes)
+{
+    struct txn__lead *lead = collector->lead;
+    struct base_bytes name = base_bytes(database->name, database->len);
+    if (base_failed(*status) && status->code != TXN__LACKING && !lead->sweeps) {
+        if (has_lasted(collector, database, &database->fails_since, FAILING_S))
+            ch_trouble_because(lead->env, collector->trouble, status->reason,
+                               "MVCC garbage collection fails in database %.*s: %s", BASE_FMT(name),
+                               base_status_text(status));
+        return;
+    }
+    if (database->fails_since)
+        went_well(collector, database, &database->fails_since);
+    if (!overdue_bytes)
+        went_well(collector, database, &database->behind_since);
+    else if (has_lasted(collector, database, &database->behind_since, BEHIND_S))
+        ch_trouble_ahead(lead->env, collector->trouble,
+                         "MVCC garbage collection is behind in database %.*s: %llu MiB of expired "
+                         "versions wait for a compaction",
+                         BASE_FMT(name), (unsigned long long)howmany(overdue_bytes, 1U << 20));
+}
+
 /* ---- the listing ---- */
 
 static CH_WAITS struct base_status list_next(struct collector *collector, struct base_arena *arena)
@@ -206,17 +230,20 @@ struct base_status txn__horizon_find(struct txn__lead *lead, struct base_bytes d
     return BASE_STATUS_OK;
 }
 
-static bool is_finished(const struct txn__collected *database)
+/* A zone's copy writes tombstones with its own timestamps, long after the commits (Z5). */
+static bool is_finished(struct txn__lead *lead, const struct txn__collected *database)
 {
     const struct txn__horizon *told = &database->told;
-    return told->overdue > database->changed + (told->floor - told->horizon) / FINISH_PARTS;
+    const struct txn__zone *zone = txn__shard_zone(lead->shard);
+    uint64_t changed = MAX(database->changed, zone ? zone->since : 0);
+    return told->overdue > changed + (told->floor - told->horizon) / FINISH_PARTS;
 }
 
 static CH_WAITS struct base_status tell(struct txn__lead *lead, struct txn__collected *database,
                                         struct tab_collected *collected)
 {
     struct base_bytes name = base_bytes(database->name, database->len);
-    if (!is_finished(database))
+    if (!is_finished(lead, database))
         BASE_TRY(txn__horizon_find(lead, name, &database->told));
     struct base_status status =
         txn__data_set_horizon(lead->shard->tables, name, &database->told, collected);
@@ -228,7 +255,6 @@ static CH_WAITS struct base_status tell(struct txn__lead *lead, struct txn__coll
 static CH_WAITS void take_turn(struct collector *collector, struct txn__collected *database)
 {
     struct txn__lead *lead = collector->lead;
-    struct base_bytes name = base_bytes(database->name, database->len);
     struct tab_collected collected = { 0 };
     database->due = ch_in(lead->env, database->pause); /* first, since a commit may reset them */
     database->pause =
@@ -237,20 +263,7 @@ static CH_WAITS void take_turn(struct collector *collector, struct txn__collecte
     ch_count(lead->shard->metrics->pruned, collected.rows);
     if (base_failed(status) || collected.overdue_bytes)
         database->due = 0;
-    if (status.code == TXN__LACKING || lead->sweeps ||
-        (!base_failed(status) && !collected.overdue_bytes))
-        went_well(collector, database, &database->troubled_since);
-    else if (base_failed(status) &&
-             has_lasted(collector, database, &database->troubled_since, FAILING_S))
-        ch_trouble_because(lead->env, collector->trouble, status.reason,
-                           "MVCC garbage collection fails in database %.*s: %s", BASE_FMT(name),
-                           base_status_text(&status));
-    else if (has_lasted(collector, database, &database->troubled_since, BEHIND_S))
-        ch_trouble_ahead(lead->env, collector->trouble,
-                         "MVCC garbage collection is behind in database %.*s: %llu MiB of expired "
-                         "versions wait for a compaction",
-                         BASE_FMT(name),
-                         (unsigned long long)howmany(collected.overdue_bytes, 1U << 20));
+    report(collector, database, &status, collected.overdue_bytes);
     base_status_free(&status);
 }
 
@@ -286,7 +299,7 @@ static CH_WAITS void tick(struct collector *collector)
          left--, database = database->hh.next) {
         if (database->due > ch_now(lead->env))
             continue;
-        if (!advanced && !is_finished(database)) {
+        if (!advanced && !is_finished(lead, database)) {
             advance_time(lead);
             advanced = true;
         }
