@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+#include "chassis/rpc_client.h"
+#include "strata/chassis/v1/process.strata.h"
+
 struct world *world;
 struct txn_client *client;
 uint64_t next_id;
@@ -106,4 +109,24 @@ void restart(void)
         ch_sim_crash(world->servers[i].node);
     for (size_t i = 0; i < world->server_count; i++)
         world_start(world, i);
+}
+
+bool is_troubled(size_t server, const char *what, const char *why)
+{
+    struct ch_client *process = ch_client_new(env(), world->servers[server].address, NULL);
+    Strata__Chassis__V1__ListTroublesRequest request =
+        STRATA__CHASSIS__V1__LIST_TROUBLES_REQUEST__INIT;
+    Strata__Chassis__V1__ListTroublesReply *reply;
+    struct base_arena arena = { 0 };
+    bool found = false;
+    OK(ch_client_call(
+        process,
+        &strata__chassis__v1__process__service.methods[STRATA__CHASSIS__V1__PROCESS__LIST_TROUBLES],
+        &request, &(struct ch_call_options){ .deadline = soon() }, &arena, (void **)&reply));
+    for (size_t i = 0; i < reply->n_troubles; i++)
+        found |= strstr(base_bytes_cstr(&arena, ch_bytes_of(reply->troubles[i]->what)), what) &&
+                 strstr(base_bytes_cstr(&arena, ch_bytes_of(reply->troubles[i]->why)), why);
+    base_arena_free(&arena);
+    ch_client_free(process);
+    return found;
 }

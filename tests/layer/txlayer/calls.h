@@ -19,6 +19,8 @@ void rest(ch_time time) CH_WAITS;
 ch_time soon(void);
 /* The next leaders know only what is in the tables. */
 void restart(void) CH_WAITS;
+/* Whether a server has a trouble whose name and reason contain these texts. */
+bool is_troubled(size_t server, const char *what, const char *why) CH_WAITS;
 
 struct txn_key key_of(const char *text);
 /* One write, after having read `read` (may be NULL) at read_ts. NULL value: a delete. */

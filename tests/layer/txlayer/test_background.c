@@ -1,8 +1,6 @@
 /* test_background.c: old versions go, however large the rows before them are, however often leaders
  * change, and whatever another database does (README.md, G8). What stalls shows as a trouble. */
-#include "chassis/rpc_client.h"
 #include "groups.h"
-#include "strata/chassis/v1/process.strata.h"
 
 static const char *const often[] = { "--shards=1", "--retention=2s", "--sweep-behind=1s",
                                      "--sweep-every=2s", NULL };
@@ -50,27 +48,6 @@ static void make_large(struct base_bytes prefix, ch_time each)
                                                                         .large_row = each });
 }
 
-/* Whether a server has a trouble whose name and reason contain these texts. */
-static CH_WAITS bool has_trouble(size_t server, const char *what, const char *why)
-{
-    struct ch_client *process = ch_client_new(env(), world->servers[server].address, NULL);
-    Strata__Chassis__V1__ListTroublesRequest request =
-        STRATA__CHASSIS__V1__LIST_TROUBLES_REQUEST__INIT;
-    Strata__Chassis__V1__ListTroublesReply *reply;
-    struct base_arena arena = { 0 };
-    bool found = false;
-    OK(ch_client_call(
-        process,
-        &strata__chassis__v1__process__service.methods[STRATA__CHASSIS__V1__PROCESS__LIST_TROUBLES],
-        &request, &(struct ch_call_options){ .deadline = soon() }, &arena, (void **)&reply));
-    for (size_t i = 0; i < reply->n_troubles; i++)
-        found |= strstr(base_bytes_cstr(&arena, ch_bytes_of(reply->troubles[i]->what)), what) &&
-                 strstr(base_bytes_cstr(&arena, ch_bytes_of(reply->troubles[i]->why)), why);
-    base_arena_free(&arena);
-    ch_client_free(process);
-    return found;
-}
-
 static void behind_large_rows(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -83,7 +60,7 @@ static void behind_large_rows(void *arg)
     cr_assert(!is_pruned("media", "z"), "the rows are not large");
     rest(300 * CH_S);
     cr_assert(is_pruned("media", "z"));
-    cr_assert(!has_trouble(0, "", ""));
+    cr_assert(!is_troubled(0, "", ""));
 }
 
 Test(background, large_rows_hold_up_neither_their_database_nor_the_next)
@@ -140,10 +117,10 @@ static void failing_database(void *arg)
     rest(300 * CH_S);
     cr_assert(is_pruned("shop", "z") && !is_pruned("media", "z"));
     for (int i = 0; i < 150; i++, rest(CH_S))
-        cr_assert(has_trouble(0, "pruning of shard 0", "database media"));
+        cr_assert(is_troubled(0, "pruning of shard 0", "database media"));
     make_large(BASE_BYTES_EMPTY, 0);
     rest(100 * CH_S);
-    cr_assert(is_pruned("media", "z") && !has_trouble(0, "", ""));
+    cr_assert(is_pruned("media", "z") && !is_troubled(0, "", ""));
 }
 
 Test(background, a_failing_database_is_named_and_passed_over)
@@ -161,11 +138,11 @@ static void hidden_database(void *arg)
         leave_garbage("shop", "z");
         rest(400 * CH_S);
         cr_assert(is_pruned("blog", "z") && is_pruned("shop", "z"));
-        cr_assert(has_trouble(0, "pruning of shard 0", ""));
+        cr_assert(is_troubled(0, "pruning of shard 0", ""));
     }
     make_large(BASE_BYTES_EMPTY, 0);
     rest(100 * CH_S);
-    cr_assert(!has_trouble(0, "", ""));
+    cr_assert(!is_troubled(0, "", ""));
 }
 
 Test(background, a_database_whose_rows_all_fail_hides_no_other)
@@ -201,15 +178,15 @@ static void dragged_ahead(void *arg)
     restart();
     OK(put("k", "v", &at));
     rest(10 * CH_S);
-    cr_assert(!has_trouble(0, "", ""));
+    cr_assert(!is_troubled(0, "", ""));
     ch_sim_clock_jump(world->servers[0].node, -jump_us);
     rest(10 * CH_S);
-    cr_assert(has_trouble(0, "timestamps of shard 0", "0 h 10 min ahead"));
+    cr_assert(is_troubled(0, "timestamps of shard 0", "0 h 10 min ahead"));
     restart();
     rest(15 * CH_S);
-    cr_assert(has_trouble(0, "timestamps of shard 0", "ahead"));
+    cr_assert(is_troubled(0, "timestamps of shard 0", "ahead"));
     rest(500 * CH_S);
-    cr_assert(!has_trouble(0, "", ""));
+    cr_assert(!is_troubled(0, "", ""));
 }
 
 Test(background, timestamps_ahead_of_the_clock_show_until_it_has_caught_up)
@@ -225,13 +202,13 @@ static void owner_away(void *arg)
     size_t first = world_leader(world, shard_number(0));
     size_t other = world_leader(world, shard_number(1));
     cr_assert_neq(first, other);
-    cr_assert(!has_trouble(first, "", ""));
+    cr_assert(!is_troubled(first, "", ""));
     ch_sim_net_slow(world->sim, world->servers[other].name, world->servers[first].name, 3 * CH_S);
     rest(100 * CH_S);
-    cr_assert(has_trouble(first, "balancing of shard", "database db"));
+    cr_assert(is_troubled(first, "balancing of shard", "database db"));
     ch_sim_net_heal(world->sim);
     rest(30 * CH_S);
-    cr_assert(!has_trouble(first, "", ""));
+    cr_assert(!is_troubled(first, "", ""));
 }
 
 Test(background, a_map_that_cannot_be_tended_shows)
