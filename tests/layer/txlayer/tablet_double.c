@@ -8,6 +8,7 @@
 #include "chassis/sim.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet_double_store.h"
+#include "tablet_double_versions.h"
 
 enum { PAGE_ROWS = 200, CUTS_MAX = 16 };
 
@@ -19,6 +20,7 @@ struct tablet_double {
     struct tablet_double_faults faults;
     struct tablet_double_counts counts;
     struct store_tables tables;
+    struct versions versions;
     const void *cuts[CUTS_MAX];
 };
 
@@ -45,6 +47,7 @@ void tablet_double_free(struct tablet_double *tablet)
 {
     ch_gate_stop(&tablet->gate);
     store_free(&tablet->tables);
+    base_arena_free(&tablet->versions.arena);
     struct tablet_double **at = &all;
     while (*at != tablet)
         at = &(*at)->next;
@@ -72,6 +75,11 @@ void tablet_double_cut(struct tablet_double *tablet, const void *node, bool cut)
 struct tablet_double_counts tablet_double_counts(const struct tablet_double *tablet)
 {
     return tablet->counts;
+}
+
+struct versions *tablet_double_versions(struct tablet_double *tablet)
+{
+    return &tablet->versions;
 }
 
 /* ---- weather ---- */
@@ -385,11 +393,13 @@ struct base_status tab_read_rows(struct tab_client *client,
     return status;
 }
 
-/* The double is a plain Bigtable service, so these two take the real client's way for one. */
+/* These two take the real client's way for a plain Bigtable service. */
 struct base_status tab_snapshot_rows(struct tab_client *client,
                                      const struct tab_snapshot_read *read, ch_time deadline,
                                      tab_row_fn *fn, void *self)
 {
+    if (client->tablet->versions.on)
+        return versions_read(&client->tablet->versions, client, read, deadline, fn, self);
     return tab_plain_rows(client, read, deadline, fn, self);
 }
 
@@ -404,7 +414,18 @@ struct base_status tab_snapshot_count(struct tab_client *client,
 struct base_status tab_set_horizon(struct tab_client *client, const struct tab_horizon *horizon,
                                    ch_time timeout, struct tab_collected *collected)
 {
-    return base_status_make(BASE_UNIMPLEMENTED, "this is a plain Bigtable service");
+    struct tablet_double *tablet = client->tablet;
+    ch_time deadline = ch_in(client->env, timeout);
+    if (!tablet->versions.on)
+        return base_status_make(BASE_UNIMPLEMENTED, "this is a plain Bigtable service");
+    struct versions_told *told = versions_told(&tablet->versions, horizon->prefix);
+    if (told->hangs) {
+        ch_sleep_until(client->env, deadline);
+        return base_status_make(BASE_DEADLINE_EXCEEDED, "tablet double: deadline");
+    }
+    BASE_TRY(travel(client, deadline));
+    versions_collect(told, store_table(&tablet->tables, horizon->table, false), horizon, collected);
+    return travel(client, deadline);
 }
 
 struct collector {

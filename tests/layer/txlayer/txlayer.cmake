@@ -1,7 +1,7 @@
 # The transaction layer alone, on doubles of the names service and of the tablet client.
 if(TARGET txlayer_core AND TARGET chassis)
   add_library(txlayer_doubles STATIC ${CMAKE_CURRENT_LIST_DIR}/tablet_double.c
-    ${CMAKE_CURRENT_LIST_DIR}/tablet_double_store.c ${CMAKE_CURRENT_LIST_DIR}/world.c
+    ${CMAKE_CURRENT_LIST_DIR}/tablet_double_store.c ${CMAKE_CURRENT_LIST_DIR}/tablet_double_versions.c ${CMAKE_CURRENT_LIST_DIR}/world.c
     ${CMAKE_SOURCE_DIR}/tablet/src/client/snapshot_plain.c ${CMAKE_SOURCE_DIR}/tablet/src/client/rowset.c)
   target_include_directories(txlayer_doubles PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/tablet/include
     PRIVATE ${CMAKE_SOURCE_DIR}/txlayer/src)

@@ -8,6 +8,7 @@
 #include "chassis/version.h"
 #include "server/server.h"
 #include "strata/consensus/v1/consensus.strata.h"
+#include "tablet_double_versions.h"
 
 #define ZONES_FILE "/zones"
 
@@ -101,7 +102,7 @@ struct world *world_new(uint64_t seed, size_t zones, size_t servers, const char 
 {
     struct world *world = calloc(1, sizeof(*world));
     world->sim = ch_sim_new(seed);
-    for (size_t i = 0; extra && extra[i] && i < 9; i++)
+    for (size_t i = 0; extra && extra[i] && i < 10; i++)
         world->extra[i] = extra[i];
     world->zone_count = zones;
     for (size_t z = 0; z < zones; z++)
@@ -160,6 +161,12 @@ void world_raise_level(struct world *world)
         ch_naming_free(naming);
     }
     (void)!ch_sleep_until(env, ch_in(env, CH_S)); /* the servers hear of it */
+}
+
+void world_take_horizons(struct world *world)
+{
+    for (size_t z = 0; z < world->zone_count; z++)
+        tablet_double_versions(world->zones[z].tablet)->on = true;
 }
 
 struct txn_client *world_client(struct world *world, struct ch_naming *naming, size_t zone)

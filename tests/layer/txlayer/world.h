@@ -35,7 +35,7 @@ struct world {
     struct tablet_double *tablet; /* of the first zone */
     struct world_server servers[WORLD_SERVERS_MAX];
     size_t server_count;
-    const char *extra[10]; /* flags of the servers */
+    const char *extra[11]; /* flags of the servers */
 };
 
 /* The feature level and the version of all programs (chassis/version.h). */
@@ -52,6 +52,8 @@ struct world *world_new(uint64_t seed, size_t zones, size_t servers, const char 
 void world_free(struct world *world);
 /* A world begins at feature level 1. This raises it to the programs' in all zones. */
 void world_raise_level(struct world *world) CH_WAITS;
+/* From here on, the tables of all zones take horizons (tablet_double_versions.h). */
+void world_take_horizons(struct world *world);
 void world_start(struct world *world, size_t server);
 void world_add(struct world *world); /* starts one more server */
 /* Both are for the tester's node. The caller frees them, on a fiber. */

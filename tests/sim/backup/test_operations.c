@@ -56,6 +56,8 @@ static void simulate(void *arg)
     CH_FIBER_ENTRY();
     for (int d = 0; d < DATABASES; d++)
         model[d] = BASE_NEW(&arena, struct state);
+    if (current_seed % 2)
+        world_take_horizons(world);
     cluster_start();
     plan_run();
     swarm_keep_probes(world->sim);

@@ -169,6 +169,8 @@ Test(bank, no_money_is_made_and_none_is_lost, .timeout = 30000)
         bank.env = ch_sim_tester_env(bank.world->sim);
         for (unsigned i = 0; i <= ACCOUNTS; i++)
             snprintf(bank.names[i], sizeof(bank.names[i]), "%04u", i);
+        if (seed % 2)
+            world_take_horizons(bank.world);
         ch_sim_do(bank.world->sim, run_bank, NULL, 10000 * CH_S);
         world_free(bank.world);
     }

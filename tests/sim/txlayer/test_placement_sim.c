@@ -55,6 +55,8 @@ static void run_seeds(uint64_t first, uint64_t count, size_t zones)
         /* With a short log, new members begin with a snapshot. */
         const char *const flags[] = { "--shards=6", seed % 3 ? "--log-bytes=6KiB" : NULL, NULL };
         struct world *world = world_new(seed, zones, 3 * zones, flags);
+        if (seed % 2)
+            world_take_horizons(world);
         ch_sim_do(world->sim, run_world, world, 2000 * CH_S);
         world_free(world);
     }

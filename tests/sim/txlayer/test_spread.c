@@ -50,8 +50,11 @@ static void run_seed(uint64_t seed)
 {
     uint64_t mix = seed * 0x9e3779b97f4a7c15ULL;
     size_t zones = seed % 2 ? 1 : 3;
+    bool horizons = __builtin_parityll(seed); /* independent of the remainders below */
     const char *const extra[] = { "--shards=3",
                                   "--count-rows=1",
+                                  horizons ? "--sweep-every=1s" : "--sweep-every=600s",
+                                  "--sweep-behind=100ms",
                                   seed % 3 ? "--log-bytes=6KiB" : "--log-bytes=32MiB",
                                   seed % 5 < 2 ? "--behind-bytes=4KiB" : "--behind-bytes=256MiB",
                                   seed % 7 < 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",
@@ -60,6 +63,8 @@ static void run_seed(uint64_t seed)
                                   seed % 4 == 0 ? WORLD_WITNESS : NULL,
                                   NULL };
     struct run run = { world_new(seed, zones, 3, extra), (unsigned)(mix >> 40) & NEMESIS_ALL };
+    if (horizons)
+        world_take_horizons(run.world);
     ch_sim_do(run.world->sim, run_world, &run, 2000 * CH_S);
     swarm_keep_probes(run.world->sim);
     world_free(run.world);

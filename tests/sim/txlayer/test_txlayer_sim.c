@@ -48,9 +48,12 @@ static void run_world(void *arg)
 
 static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
 {
+    bool horizons = __builtin_parityll(seed); /* independent of the remainders below */
     /* Small limits reach what takes hours otherwise. */
     const char *const extra[] = { "--shards=2",
                                   "--count-rows=1",
+                                  horizons ? "--sweep-every=1s" : "--sweep-every=600s",
+                                  "--sweep-behind=100ms",
                                   seed % 3 ? "--log-bytes=6KiB" : "--log-bytes=32MiB",
                                   seed % 5 < 2 ? "--behind-bytes=4KiB" : "--behind-bytes=256MiB",
                                   seed % 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",
@@ -58,6 +61,8 @@ static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
                                   NULL };
     struct run run = { .kinds = kinds };
     run.world = world_new(seed, zones, zones > 1 || seed % 5 ? 3 : 1, extra);
+    if (horizons)
+        world_take_horizons(run.world);
     ch_sim_do(run.world->sim, run_world, &run, 2000 * CH_S);
     if (getenv("STRATA_TEST_LOG"))
         fprintf(stderr,
