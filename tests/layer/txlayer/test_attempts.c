@@ -4,6 +4,8 @@
 #include "client/shards.h"
 #include "groups.h"
 #include "memory/entry.h"
+#include "tables/tables.h"
+#include "tablet_double_versions.h"
 
 static const char *const fixed[] = { "--spread-commits=0", NULL };
 
@@ -97,6 +99,29 @@ Test(attempts, one_that_all_have_prepared_has_happened)
 {
     /* P1 and P3: its client may have said so. Only what clashes with it waits (P2). */
     run(all_prepared, 3, fixed);
+}
+
+static void below_the_floor(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct versions_told *told =
+        versions_told(tablet_double_versions(world->tablet), BASE_BYTES_LIT("db\0"));
+    world_take_horizons(world);
+    spread_abc();
+    txn__attempt *attempt = attempt_new(20000);
+    prepare(1, attempt);
+    int64_t at_us = (int64_t)prepare(2, attempt)->timestamp * TXN__TIMESTAMP_SCALE;
+    for (int i = 0; told->floor_us <= at_us; i++, rest(10 * CH_MS))
+        cr_assert_lt(i, 4000);
+    cr_assert_eq(tablet_double_cells(world->tablet, "txdata", BASE_BYTES_LIT("db\0b")), 1);
+}
+
+Test(attempts, the_floor_passes_a_prepared_one_only_when_it_is_applied)
+{
+    /* G7. */
+    run(below_the_floor, 1,
+        (const char *const[]){ "--spread-commits=0", "--sweep-every=1s", "--sweep-behind=1s",
+                               NULL });
 }
 
 static CH_WAITS Strata__Txlayer__V1__RecentManyReply *ask_many(txn__target *to, uint64_t timestamp,
