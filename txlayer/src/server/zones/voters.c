@@ -73,6 +73,9 @@ static CH_WAITS bool give_votes(struct txn__lead *lead)
     while (look(lead->shard, &seats, true), next = txn__votes_next(seats.at, seats.count),
            next != SIZE_MAX && !lead->closed) {
         struct con_member member = seats.members[next]->member;
+        /* It is being removed. Added again, it would take the place of its successor. */
+        if (member.voter_old)
+            return false;
         member.voter = true;
         struct base_status status =
             con_log_add(lead->shard->log, &member, ch_in(lead->env, GRANT_MS * CH_MS));
