@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "chassis/tick.h"
 
 enum {
@@ -114,6 +115,7 @@ static void tend(struct txn__lead *lead)
             continue;
         ch_warn(lead->env, "%s: zone %s is too far behind and has to copy", shard->name,
                 zone->name);
+        ch_sim_probe(lead->env, "txlayer zone left behind");
         zone->written = zone->missed = shard->whole;
         zone->complete = false;
         txn__log_touch(lead);
