@@ -7,13 +7,14 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
     ${here}/cell_tickets.c ${here}/cell_databases.c ${here}/cell_hot_lists.c ${here}/cell_counters.c ${here}/cell_clocks.c ${here}/test_clocks.c
     ${here}/cell_level.c ${here}/cell_partial.c ${here}/cell_endpoints.c ${here}/test_partial.c
     ${here}/test_recover_machines.c ${here}/recover_faults.c ${here}/recover_writes.c ${here}/recover_backup.c
+    ${here}/cell_past.c ${here}/test_history.c ${here}/recover_history.c
     DEPS clustermgr_core queryapi_core queryapi_checker txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
          history_checker excused base proto_firestore_admin_v1 proto_health
     PRIVATE_OF chassis queryapi LABEL sim TIMEOUT 1200
     SEEDED a_swarm_of_faults FEW_SEEDS 1
     SLOW_CASES shards_are_recovered zones_and_a_swarm_of_faults shards_split_and_merge_in_a_swarm_of_faults
            databases_are_deleted_in_a_swarm_of_faults a_large_machine_in_a_swarm_of_faults long_walks_in_a_swarm_of_faults
-           hot_keys_in_a_swarm_of_faults hot_keys_queue_in_fair_weather
+           hot_keys_in_a_swarm_of_faults hot_keys_queue_in_fair_weather history_files_in_a_swarm_of_faults
            serves_during_a_partial_failure serves_while_a_link_between_zones_fails overload_and_clean_failures_degrade_no_machine
            full_disks_* machines_come_and_go a_machine_that_fails_again_returns_later
            one_kind_of_fault a_seed_is_one_run an_acknowledged_write_that_is_not_there_is_found a_disk_that_lies_about_sync_is_found

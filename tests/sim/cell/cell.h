@@ -10,7 +10,7 @@
  * functions), cell_clients.c (who calls what when), cell_faults.c (what goes wrong), the tests in
  * test_*.c; and the loads, each with its model and its checks: cell_bank.c, cell_items.c,
  * cell_lists.c, cell_registers.c, cell_rows.c, cell_tasks.c, cell_indexes.c, cell_wide.c,
- * cell_databases.c, cell_hot_lists.c, cell_counters.c. */
+ * cell_databases.c, cell_hot_lists.c, cell_counters.c, cell_past.c. */
 #ifndef CELL_H
 #define CELL_H
 
@@ -87,6 +87,8 @@ struct cell_options {
     enum { CELL_OPTIMISTIC, CELL_PESSIMISTIC, CELL_CHANGING } mode; /* of the default database */
     bool patient;  /* clients neither cancel calls nor vanish, and they expect no faults */
     bool upgrades; /* it begins one feature level down, and cell_faults raises that */
+    /* The retention of a world whose limits bring history files within seconds; 0: it is none. */
+    int64_t history_s;
 };
 
 struct cell {
@@ -160,6 +162,7 @@ struct ds_api {
     struct ch_client *tablets;   /* any tabletserver */
     struct tab_client *bigtable; /* the same, with retries */
     const char *database;        /* of the next calls; "": the default one */
+    int64_t read_time_us;        /* of the next reads outside a transaction; 0: the present */
     enum base_code code;         /* of the last Datastore call */
     char said[300];              /* of the last call that failed */
 };
@@ -230,6 +233,7 @@ bool ds_aggregate(struct ds_api *api, struct base_arena *arena, struct base_byte
 struct ds_result {
     ds_key *key;         /* NULL if the server names none */
     int64_t incremented; /* the value after ds_increment */
+    int64_t version;
 };
 /* In the transaction, or NON_TRANSACTIONAL. An unknown outcome of a transaction may be asked for
  * again: the answer is then the outcome of the first. `results` may be NULL. */
@@ -278,15 +282,16 @@ struct cell_load {
 };
 extern const struct cell_load bank_load, items_load, lists_load, registers_load, rows_load,
     tasks_load, indexes_load, wide_load, databases_load, tickets_load, hot_lists_load,
-    counters_load;
-/* The loads beyond the usual ones bring crowds, and run only where a test names them. */
-enum { LOADS = 12, LOADS_USUAL = 10, LOADS_ALL = (1 << LOADS_USUAL) - 1, LOADS_RARE = 1 << 7 };
+    counters_load, past_load;
+/* The loads beyond the usual ones run only where a test names them. */
+enum { LOADS = 13, LOADS_USUAL = 10, LOADS_ALL = (1 << LOADS_USUAL) - 1, LOADS_RARE = 1 << 7 };
 enum { LOAD_LISTS = 1 << 2, LOAD_REGISTERS = 1 << 3, LOAD_ROWS = 1 << 4, LOAD_DATABASES = 1 << 8 };
 enum {
     LOAD_INDEXES = 1 << 6,
     LOAD_TICKETS = 1 << 9,
     LOAD_HOT_LISTS = 1 << 10,
-    LOAD_COUNTERS = 1 << 11
+    LOAD_COUNTERS = 1 << 11,
+    LOAD_PAST = 1 << 12 /* needs the option history_s */
 };
 
 /* Runs several callers at once, and at the same moment as the other clients' crowds. True: one of
@@ -304,6 +309,10 @@ void cell_clients_start(void);
 void cell_clients_stop(void) CH_WAITS;
 /* Every client gets through with every load, by then. */
 void cell_wait_served(ch_time bound) CH_WAITS;
+
+/* ---- cell_past.c ---- */
+/* Begins past_load without clients, and writes until there are history files. */
+void cell_past_write(struct ds_api *api) CH_WAITS;
 
 /* ---- cell_level.c ---- */
 /* Gives the machine's cell its first feature level. */

@@ -205,12 +205,22 @@ bool ds_begin_again(struct ds_api *api, struct base_arena *arena, struct base_by
     return begin(api, arena, DS_READ_WRITE, previous, token);
 }
 
-static DS(ReadOptions) * read_options(struct base_arena *arena, struct base_bytes token)
+static DS(ReadOptions) *
+    read_options(const struct ds_api *api, struct base_arena *arena, struct base_bytes token)
 {
     DS(ReadOptions) *options = DS_NEW(arena, ReadOptions, read_options);
 
-    if (token.len == 0)
+    if (token.len == 0 && !api->read_time_us)
         return NULL;
+    if (token.len == 0) {
+        options->consistency_type_case =
+            GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_READ_TIME;
+        options->read_time =
+            CH_MESSAGE(arena, Google__Protobuf__Timestamp, google__protobuf__timestamp);
+        options->read_time->seconds = api->read_time_us / 1000000;
+        options->read_time->nanos = (int32_t)(api->read_time_us % 1000000 * 1000);
+        return options;
+    }
     options->consistency_type_case =
         GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_TRANSACTION;
     options->transaction = ch_data_of(token);
@@ -226,7 +236,7 @@ bool ds_lookup(struct ds_api *api, struct base_arena *arena, struct base_bytes t
 
     request->project_id = ch_data_str(PROJECT);
     request->database_id = ch_data_str(api->database);
-    request->read_options = read_options(arena, token);
+    request->read_options = read_options(api, arena, token);
     request->keys = keys;
     request->n_keys = count;
     if (!done(api, call(api, METHOD(LOOKUP), request, arena, (void **)&reply)))
@@ -308,7 +318,7 @@ bool ds_query(struct ds_api *api, struct base_arena *arena, struct base_bytes to
 
     request->project_id = ch_data_str(PROJECT);
     request->database_id = ch_data_str(api->database);
-    request->read_options = read_options(arena, token);
+    request->read_options = read_options(api, arena, token);
     request->query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
     request->query = query_new(arena, asked);
     *found = NULL;
@@ -359,7 +369,7 @@ bool ds_aggregate(struct ds_api *api, struct base_arena *arena, struct base_byte
                                         base_bytes_str(json), arena, &query)));
     request->project_id = ch_data_str(PROJECT);
     request->database_id = ch_data_str(api->database);
-    request->read_options = read_options(arena, token);
+    request->read_options = read_options(api, arena, token);
     request->query_type_case =
         GOOGLE__DATASTORE__V1__RUN_AGGREGATION_QUERY_REQUEST__QUERY_TYPE_AGGREGATION_QUERY;
     request->aggregation_query = (DS(AggregationQuery) *)query;
@@ -420,9 +430,10 @@ static DS(CommitRequest) * commit_new(const struct ds_api *api, struct base_aren
 
 static struct ds_result result_of(const DS(MutationResult) * result)
 {
-    return (struct ds_result){ result->key, result->n_transform_results
-                                                ? result->transform_results[0]->integer_value
-                                                : 0 };
+    return (struct ds_result){
+        result->key, result->n_transform_results ? result->transform_results[0]->integer_value : 0,
+        result->version
+    };
 }
 
 enum ds_outcome ds_commit(struct ds_api *api, struct base_arena *arena, struct base_bytes token,

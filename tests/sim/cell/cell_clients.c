@@ -5,8 +5,9 @@
 #include "excused.h"
 
 static const struct cell_load *const loads[LOADS] = {
-    &bank_load,    &items_load, &lists_load,     &registers_load, &rows_load,      &tasks_load,
-    &indexes_load, &wide_load,  &databases_load, &tickets_load,   &hot_lists_load, &counters_load
+    &bank_load,      &items_load,    &lists_load, &registers_load, &rows_load,
+    &tasks_load,     &indexes_load,  &wide_load,  &databases_load, &tickets_load,
+    &hot_lists_load, &counters_load, &past_load
 };
 enum { THINK_MS = 300, HURRY_MS = 40, HURRY_STEPS = 200, BIG = 100000, SERVED_POLL_MS = 100 };
 enum { CROWD_MAX = 6, CROWD_EVERY_MS = 400 };

@@ -60,6 +60,20 @@ static struct base_bytes file_read(const char *path)
     return base_bytes(text, len);
 }
 
+/* What a world with history files takes instead of `arg`, whose key has that length. */
+static const char *for_history(const char *arg, size_t key)
+{
+    const char *const limits[] = {
+        "--memtable-bytes=8KiB|16KiB", "--sweep-every=1s|3s", "--cache-bytes=3KiB|64KiB",
+        base_arena_printf(&cell.arena, "--retention=%" PRId64 "s", cell.options.history_s)
+    };
+
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+        if (strncmp(limits[i], arg, key) == 0)
+            return limits[i];
+    return arg;
+}
+
 /* "--key=a|b|c" with one of the values, or as the options say. */
 static const char *choose(const char *arg, uint64_t random)
 {
@@ -68,6 +82,8 @@ static const char *choose(const char *arg, uint64_t random)
     for (const char *const *limit = cell.options.limits; limit && *limit; limit++)
         if (strncmp(*limit, arg, (size_t)key) == 0)
             return *limit;
+    if (cell.options.history_s)
+        at = for_history(arg, (size_t)key) + key;
     size_t count = 1;
 
     for (const char *c = at; *c; c++)
@@ -118,6 +134,10 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
         spec->args[spec->n_args++] = ch_data_str(choose("--spread-commits=0|6|60", cell_below(3)));
         spec->args[spec->n_args++] = ch_data_str("--spread-every=2s");
     }
+    /* Where versions expire, the margin must outlast a client's call. */
+    if (cell.options.history_s && strcmp(changes[i].job, "txserver") == 0)
+        spec->args[spec->n_args++] =
+            ch_data_str(cell.options.history_s < 3600 ? "--sweep-behind=6s" : "--sweep-behind=1s");
     if (cell.options.aging && strcmp(changes[i].job, "queryserver") == 0)
         spec->args[spec->n_args++] = ch_data_str("--ttl-every=2s");
     if (cell.options.loads & LOAD_DATABASES && strcmp(changes[i].job, "queryserver") == 0)

@@ -109,8 +109,7 @@ const struct fault LAGS[] = {
 
 /* ---- damage: in logs it hits only what was written after the fault began ---- */
 
-/* The tablets are flushed, and their new server begins a new log. */
-static CH_WAITS void restart_the_tabletserver(void)
+void restart_the_tabletserver(void)
 {
     ch_sim_stop_begin(program_of("tabletserver")->node);
     cell_rest(5 * CH_S, 5 * CH_S);

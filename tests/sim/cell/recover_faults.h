@@ -33,5 +33,12 @@ const char *flag_of(const struct cell_program *program, const char *flag);
 void power(bool on);
 /* As `strata down`: each layer stops before the one below. */
 void stop_in_order(struct cell_program *unused) CH_WAITS;
+/* The tablets are flushed, and their new server begins a new log. */
+void restart_the_tabletserver(void) CH_WAITS;
+
+/* recover_history.c: a tablet loses its current file, or else a history file. After the recovery,
+ * all reads MUST show the newest surviving version of a live row, and no deleted row. */
+void history_lose_a_file(struct ds_api *api, bool current) CH_WAITS;
+void history_check(struct ds_api *api, bool current) CH_WAITS;
 
 #endif

@@ -118,6 +118,8 @@ static CH_WAITS void live(struct ds_api *api)
 {
     writes_everywhere(api);
     delete_a_database(api);
+    if (cell.options.history_s)
+        cell_past_write(api);
     audit_append();
     writes_start();
     cell_faults(FAULT_MOVE | (cell_below(2) ? FAULT_KILL | FAULT_STOP : 0), 10 * CH_S, 4 * CH_S);
@@ -266,6 +268,8 @@ static void run(void *arg)
     writes_check(&api, &world.loss);
     MUST(fault->program || world.loss.damage_count == 0, "%s, but %s is damaged: %s", fault->name,
          world.loss.damages[0].table, world.loss.damages[0].cause);
+    if (cell.options.history_s)
+        past_load.check(&api, &cell.arena);
     check_the_audit_log();
     check_the_deleted_database(&api);
     writes_start();
@@ -277,6 +281,8 @@ static void run(void *arg)
     cell_tablets_move(ch_in(cell_env(), 2 * CH_S));
     writes_stop();
     writes_check(&api, NULL);
+    if (cell.options.history_s)
+        past_load.check(&api, &cell.arena);
     ds_close(&api);
     cell_down();
 }
@@ -299,11 +305,14 @@ static void run_seed(uint64_t seed)
                                            "--trash-keep=60s",
                                            NULL };
 
+    static const int64_t history_s[] = { 0, 3600, 30, 0, 3600 };
+
     world.fault = &world.faults[seed % world.fault_count];
     cell_watch();
-    cell_begin(seed,
-               &(struct cell_options){ .machines = world.machines,
-                                       .limits = world.fault->has_one_log ? one_log : limits });
+    cell_begin(seed, &(struct cell_options){
+                         .machines = world.machines,
+                         .history_s = world.fault->has_one_log ? 0 : history_s[seed % 5],
+                         .limits = world.fault->has_one_log ? one_log : limits });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
 }
@@ -329,4 +338,39 @@ Test(sim_cell, one_of_two_machines_is_lost, .timeout = 1200)
 Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
 {
     run_seeds(1, DAMAGES, DAMAGE_COUNT, DAMAGE_COUNT);
+}
+
+static void run_lost_file(void *current)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api api;
+
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    history_lose_a_file(&api, *(bool *)current);
+    power(false);
+    recover(&api);
+    history_check(&api, *(bool *)current);
+    ds_close(&api);
+    cell_down();
+}
+
+static void lose_a_file(bool current)
+{
+    world = (struct world){ .machines = 1 };
+    cell_begin(ch_sim_seed(1), &(struct cell_options){ .machines = 1 });
+    ch_sim_do(cell.sim, run_lost_file, &current, RUN_S * CH_S);
+    cell_end();
+}
+
+Test(sim_cell, a_lost_history_file_brings_back_no_deleted_row, .timeout = 300)
+{
+    /* Another history file has a version that the lost tombstone had hidden. */
+    lose_a_file(false);
+}
+
+Test(sim_cell, a_lost_current_file_leaves_no_version_hidden, .timeout = 300)
+{
+    /* All reads see the version whose successor is lost, so that a repair sees it too. */
+    lose_a_file(true);
 }

@@ -2,7 +2,7 @@
  * (txlayer/recovery.h). The injected fault alone says which acknowledged commits may be lost
  * (may_be_lost), and the plan must warn of each that is. Timestamps go on above all earlier ones,
  * and old members that return are refused. In every second world the database is on several
- * shards. */
+ * shards, and two of three have history files. */
 #include <sys/param.h>
 
 #include "cell.h"
@@ -471,6 +471,8 @@ static CH_WAITS uint64_t check(void)
         sum = sum * 31 + there;
     }
     MUST(found == listed_count, "a query finds %zu accounts, and lookups %zu", listed_count, found);
+    if (cell.options.history_s)
+        past_load.check(&world.api, &arena);
     base_arena_free(&arena);
     return sum;
 }
@@ -521,6 +523,8 @@ static CH_WAITS void live(void)
     world.api.database = "(default)";
     MUST(ds_delete_database(&world.api, &cell.arena) == DS_DONE, "%s", world.api.said);
     world.api.database = "";
+    if (cell.options.history_s)
+        cell_past_write(&world.api);
     world.think = 2 * CH_S;
     writers_start();
     cell_faults(FAULT_MOVE | FAULT_KILL | FAULT_STOP | FAULT_POWER_ALL, 5 * CH_S, 2 * CH_S);
@@ -631,6 +635,7 @@ static void run_seed(uint64_t seed)
     cell_begin(seed,
                &(struct cell_options){ .loads = 1,
                                        .spread = seed % 2,
+                                       .history_s = seed / 3 % 3 ? 3600 : 0,
                                        .limits = (const char *[]){ "--retention=3600s", NULL } });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
