@@ -12,6 +12,7 @@
 #include "base/backoff.h"
 #include "chassis/trace.h"
 #include "tablet/client_chunks.h"
+#include "tablet/drop.h"
 #include "chassis/rpc_client.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
@@ -492,6 +493,23 @@ struct base_status tab_ensure_table(struct tab_client *client, const char *insta
             call(client, ADMIN_METHOD(CREATE_TABLE), NULL, &create, true, deadline, &arena, &reply),
             BASE_ALREADY_EXISTS);
     }
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status tab_drop_prefix(struct tab_client *client, struct base_bytes table,
+                                   struct base_bytes prefix, ch_time deadline)
+{
+    struct base_arena arena = { 0 };
+    void *reply;
+    Google__Bigtable__Admin__V2__DropRowRangeRequest request =
+        GOOGLE__BIGTABLE__ADMIN__V2__DROP_ROW_RANGE_REQUEST__INIT;
+    request.name = ch_data_of(table);
+    request.target_case =
+        GOOGLE__BIGTABLE__ADMIN__V2__DROP_ROW_RANGE_REQUEST__TARGET_ROW_KEY_PREFIX;
+    request.row_key_prefix = ch_data_of(prefix);
+    struct base_status status =
+        call(client, ADMIN_METHOD(DROP_ROW_RANGE), NULL, &request, true, deadline, &arena, &reply);
     base_arena_free(&arena);
     return status;
 }
