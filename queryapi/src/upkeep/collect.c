@@ -1,5 +1,5 @@
 /* collect.c: deletes the rows of a database's earlier generations, after it was deleted, reset or
- * replaced. They are ordinary deletes, so reads of the past see the rows for the database's
+ * replaced. Reads of the past see the rows for the database's
  * retention. The round's state is empty, or says that the current pass may be the last. */
 #include "build/build.h"
 #include "upkeep.h"

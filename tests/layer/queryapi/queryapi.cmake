@@ -2,7 +2,7 @@
 if(TARGET queryapi_core)
   add_library(txn_double OBJECT ${CMAKE_CURRENT_LIST_DIR}/txn_double.c
     ${CMAKE_SOURCE_DIR}/txlayer/src/client/generations.c ${CMAKE_SOURCE_DIR}/txlayer/src/client/replace.c
-    ${CMAKE_SOURCE_DIR}/txlayer/src/client/mapping.c)
+    ${CMAKE_SOURCE_DIR}/txlayer/src/client/mapping.c ${CMAKE_SOURCE_DIR}/txlayer/src/client/ended.c)
   target_include_directories(txn_double PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/txlayer/include
     PRIVATE ${CMAKE_SOURCE_DIR}/txlayer/src)
   target_link_libraries(txn_double PUBLIC base chassis txlayer_memory)

@@ -7,6 +7,7 @@
 #include "chassis/proto.h"
 #include "chassis/sim.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
+#include "tablet/drop.h"
 #include "tablet_double_store.h"
 #include "tablet_double_versions.h"
 
@@ -273,6 +274,34 @@ struct base_status tab_mutate_rows(struct tab_client *client,
     return effect(client, request, deadline, run_mutate_rows, &matched);
 }
 
+static void run_drop(struct tablet_double *tablet, const void *message, uint64_t seed,
+                     bool *matched)
+{
+    const Google__Bigtable__Admin__V2__DropRowRangeRequest *request = message;
+    struct store_table *table = store_table(&tablet->tables, ch_bytes_of(request->name), false);
+    struct base_bytes prefix = ch_bytes_of(request->row_key_prefix);
+    Google__Bigtable__V2__Mutation gone = GOOGLE__BIGTABLE__V2__MUTATION__INIT, *mutations = &gone;
+    struct store_row *row;
+    gone.mutation_case = GOOGLE__BIGTABLE__V2__MUTATION__MUTATION_DELETE_FROM_ROW;
+    while ((row = store_seek(table, prefix, false)) &&
+           base_bytes_starts_with(base_bytes(row->key, row->len), prefix))
+        store_mutate(table, base_bytes(row->key, row->len), &mutations, 1);
+}
+
+struct base_status tab_drop_prefix(struct tab_client *client, struct base_bytes table,
+                                   struct base_bytes prefix, ch_time deadline)
+{
+    Google__Bigtable__Admin__V2__DropRowRangeRequest request =
+        GOOGLE__BIGTABLE__ADMIN__V2__DROP_ROW_RANGE_REQUEST__INIT;
+    bool matched;
+    request.name = ch_data_of(table);
+    request.target_case =
+        GOOGLE__BIGTABLE__ADMIN__V2__DROP_ROW_RANGE_REQUEST__TARGET_ROW_KEY_PREFIX;
+    request.row_key_prefix = ch_data_of(prefix);
+    client->tablet->counts.drops++;
+    return effect(client, &request, deadline, run_drop, &matched);
+}
+
 static bool range_holds(const Google__Bigtable__V2__RowRange *range, struct base_bytes key)
 {
     if (range->start_key_case == GOOGLE__BIGTABLE__V2__ROW_RANGE__START_KEY_START_KEY_CLOSED &&
@@ -323,10 +352,11 @@ static CH_WAITS struct base_status pass_row(struct reader *reader, struct base_b
                : base_status_make(BASE_DEADLINE_EXCEEDED, "tablet double: deadline");
 }
 
-static CH_WAITS struct base_status read_range(struct reader *reader, struct store_table *table)
+static CH_WAITS struct base_status read_range(struct reader *reader, struct store_table *table,
+                                              const Google__Bigtable__V2__RowRange *range,
+                                              bool *go_on)
 {
-    const Google__Bigtable__V2__RowRange *range = reader->request->rows->row_ranges[0];
-    bool down = reader->request->reversed, go_on = true;
+    bool down = reader->request->reversed;
     struct base_buf at = { 0 };
     struct base_status status = BASE_STATUS_OK;
     struct store_row *row;
@@ -339,7 +369,7 @@ static CH_WAITS struct base_status read_range(struct reader *reader, struct stor
             &at, ch_bytes_of(range->end_key_open)); /* the same place in the union for closed */
     if (down && range->end_key_case == GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_CLOSED)
         base_buf_put_u8(&at, 0);
-    for (uint64_t n = 1; go_on && (row = store_seek(table, base_buf_bytes(&at), down)); n++) {
+    for (uint64_t n = 1; *go_on && (row = store_seek(table, base_buf_bytes(&at), down)); n++) {
         struct base_bytes key = base_bytes(row->key, row->len);
         if (!range_holds(range, key))
             break;
@@ -351,7 +381,7 @@ static CH_WAITS struct base_status read_range(struct reader *reader, struct stor
             row = store_row(table, base_buf_bytes(&at), false);
         if (!down)
             base_buf_put_u8(&at, 0);
-        if (row && !give(reader, row, &go_on))
+        if (row && !give(reader, row, go_on))
             break;
         if (n % PAGE_ROWS == 0 && base_failed(status = travel(reader->client, reader->deadline)))
             break;
@@ -380,14 +410,14 @@ struct base_status tab_read_rows(struct tab_client *client,
         status = base_status_make(BASE_NOT_FOUND, "tablet double: no such table");
     if (base_failed(status))
         return status;
-    BASE_ASSERT(request->rows->n_row_keys || request->rows->n_row_ranges == 1);
+    BASE_ASSERT(request->rows->n_row_keys || request->rows->n_row_ranges);
     for (size_t i = 0; i < request->rows->n_row_keys && go_on; i++) {
         struct store_row *row = store_row(table, ch_bytes_of(request->rows->row_keys[i]), false);
         if (row)
             give(&reader, row, &go_on);
     }
-    if (request->rows->n_row_ranges)
-        status = read_range(&reader, table);
+    for (size_t i = 0; i < request->rows->n_row_ranges && !base_failed(status); i++)
+        status = read_range(&reader, table, request->rows->row_ranges[i], &go_on);
     if (!base_failed(status))
         status = travel(client, deadline);
     return status;

@@ -48,8 +48,9 @@ struct base_status txn_replace(struct txn_client *client, const char *database,
                                const struct txn_commit *commit,
                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* Deletes a page of the rows of generations that have ended. *from is empty at the beginning of a
- * pass, and again at its end. *staging: a staged generation exists, so more rows may be due. */
+/* Deletes a page of the rows of generations that have ended. From feature level 6, a larger
+ * generation is left to the txservers, as in txlayer/ended.h. *from is empty at the beginning
+ * of a pass, and again at its end. *staging: a staged generation exists, so more may be due. */
 struct base_status txn_generations_collect(struct txn_client *client, const char *database,
                                            struct base_buf *from, ch_time deadline,
                                            bool *staging) CH_WAITS BASE_MUST_CHECK;

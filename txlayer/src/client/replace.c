@@ -2,6 +2,7 @@
  * and README.md, E4 and E5. */
 #include "base/codec.h"
 #include "chassis/env.h"
+#include "ended.h"
 #include "stored.h"
 
 #define STAGED_KEY BASE_BYTES_LIT("\0generation staged")
@@ -18,22 +19,35 @@ struct state {
     uint64_t read_at, current;
     uint64_t staged, written_at; /* 0: none is staged */
     struct base_bytes owner;     /* of that one: the value of WRITTEN_KEY, which 1.2.0 ignores */
+    struct txn_ended ended;      /* of stored keys */
 };
+
+static struct base_bytes prefix_of(struct state *s, uint64_t generation)
+{
+    return base_bytes(txn__stored_key(&s->arena, generation, BASE_BYTES_LIT("\2")).data,
+                      TXN__PREFIX_BYTES);
+}
 
 static CH_WAITS struct base_status state_read(struct state *s, uint64_t timestamp)
 {
     const struct txn_key keys[] = { { .key = TXN__GENERATION_KEY },
                                     { .key = STAGED_KEY },
-                                    { .key = WRITTEN_KEY } };
-    struct txn_value rows[3];
+                                    { .key = WRITTEN_KEY },
+                                    { .key = TXN__ENDED_KEY } };
+    struct txn_value rows[4];
     struct txn__known known;
-    BASE_TRY(txn_get(s->client, s->database, timestamp, keys, 3, s->deadline, &s->arena, rows,
+    BASE_TRY(txn_get(s->client, s->database, timestamp, keys, 4, s->deadline, &s->arena, rows,
                      &s->read_at));
     BASE_TRY(txn__generation_learn(s->client, s->database, &rows[0], s->read_at, &known));
     s->current = known.generation.id;
     s->staged = rows[1].found && rows[1].value.len == 8 ? base_get_be64(rows[1].value.data) : 0;
     s->written_at = rows[2].found ? rows[2].timestamp : 0;
     s->owner = rows[2].found ? rows[2].value : BASE_BYTES_EMPTY;
+    s->ended = (struct txn_ended){ .read_at = s->read_at, .generation = s->current };
+    BASE_TRY(
+        txn__ended_decode(rows[3].found ? rows[3].value : BASE_BYTES_EMPTY, &s->arena, &s->ended));
+    if (s->staged && txn_ended_find(&s->ended, prefix_of(s, s->staged)))
+        s->staged = 0; /* E7 */
     return BASE_STATUS_OK;
 }
 
@@ -189,7 +203,7 @@ static CH_WAITS struct base_status notes_find(struct state *s, const struct txn_
         for (size_t i = 0; i < page.count; i++) {
             struct base_bytes key = page.rows[i].key;
             if (base_bytes_eq(key, TXN__GENERATION_KEY) || base_bytes_eq(key, TXN__RETENTION_KEY) ||
-                is_written(commit, key))
+                base_bytes_eq(key, TXN__ENDED_KEY) || is_written(commit, key))
                 continue;
             BASE_GROW(&s->arena, *deletes, *count);
             (*deletes)[(*count)++] = (struct txn_write){ .key.key = key, .is_delete = true };
@@ -238,12 +252,6 @@ struct base_status txn_replace(struct txn_client *client, const char *database,
 
 /* ---- collecting ---- */
 
-static struct base_bytes prefix_of(struct state *s, uint64_t generation)
-{
-    return base_bytes(txn__stored_key(&s->arena, generation, BASE_BYTES_LIT("\2")).data,
-                      TXN__PREFIX_BYTES);
-}
-
 /* The first range from `start` on in which no generation is current or staged. False: there is
  * none. Generation 0 has no prefix, and lies behind all others. */
 static bool ended_range(struct state *s, struct base_bytes start, struct txn_scan *scan)
@@ -269,26 +277,64 @@ static CH_WAITS struct base_status idle_staged_end(struct state *s)
     return base_status_unless(staged_end(s, WRITTEN_KEY), BASE_ABORTED);
 }
 
+static uint64_t generation_of(struct base_bytes key)
+{
+    return key.len > TXN__PREFIX_BYTES && key.data[0] == 1 ? base_get_be64(key.data + 1) : 0;
+}
+
+/* The keys of an ended generation. They reach back to the live one before it, so that the range
+ * replaces those of earlier generations. They do not reach ahead, where new ones begin (E4). */
+static struct txn_range range_up_to(struct state *s, uint64_t ended)
+{
+    if (!ended)
+        return (struct txn_range){ BASE_BYTES_LIT("\2") };
+    uint64_t live = s->current < ended ? s->current : 0;
+    return (struct txn_range){ prefix_of(s, live + 1), prefix_of(s, ended + 1) };
+}
+
+/* Ends a generation's range if it has the whole page, and more rows follow. */
+static CH_WAITS struct base_status end_if_large(struct state *s, const struct txn_page *page,
+                                                bool *done)
+{
+    *done = false;
+    if (!page->more || !page->count)
+        return BASE_STATUS_OK;
+    uint64_t generation = generation_of(page->rows[0].key);
+    if (generation != generation_of(page->rows[page->count - 1].key) ||
+        (s->staged && s->staged < generation)) /* as after a recovery */
+        return BASE_STATUS_OK;
+    return base_status_unless(
+        txn__ended_add(s->client, s->database, &s->ended, range_up_to(s, generation),
+                       (struct txn_key){ .key = STAGED_KEY }, s->deadline, done),
+        BASE_ABORTED);
+}
+
 static CH_WAITS struct base_status collect(struct state *s, struct base_buf *from)
 {
     struct txn_scan scan = { .keys_only = true, .limit = COLLECT_ROWS };
     struct txn_page page;
     uint64_t at;
+    bool by_range;
     BASE_TRY(state_read(s, 0));
     BASE_TRY(idle_staged_end(s));
     if (!ended_range(s, from->len ? base_buf_bytes(from) : BASE_BYTES_LIT("\1"), &scan)) {
         base_buf_clear(from);
         return BASE_STATUS_OK;
     }
+    if (!txn__ended_narrow(&s->ended, &scan)) {
+        base_buf_set(from, scan.end);
+        return BASE_STATUS_OK;
+    }
     BASE_TRY(txn__stored_scan(s->client, s->database, s->read_at, &scan, s->deadline, &s->arena,
                               &page, NULL));
+    BASE_TRY(end_if_large(s, &page, &by_range));
     struct txn_write *deletes = BASE_NEW_ARRAY(&s->arena, struct txn_write, page.count);
     const struct txn_commit commit = { .writes = deletes,
                                        .write_count = page.count,
                                        .idempotency_id = new_id(s) };
     for (size_t i = 0; i < page.count; i++)
         deletes[i] = (struct txn_write){ .key.key = page.rows[i].key, .is_delete = true };
-    if (page.count)
+    if (page.count && !by_range)
         BASE_TRY(txn__stored_commit(s->client, s->database, &commit, s->deadline, &at));
     base_buf_set(from, page.more ? page.next : scan.end);
     return BASE_STATUS_OK;

@@ -36,6 +36,7 @@ struct txn__generations {
     struct ch_env *env;
     bool used; /* the client's option */
     struct txn__cached_generation *cache;
+    ch_time ask_level_at; /* until then, some zone is taken to drop no ranges (ended.c) */
 };
 struct txn__generations *txn__generations_of(struct txn_client *client);
 

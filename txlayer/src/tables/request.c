@@ -63,11 +63,17 @@ txn__filter *txn__filter_strip(struct base_arena *arena)
 
 txn__filter *txn__filter_value(struct base_arena *arena, struct base_bytes value)
 {
+    return txn__filter_values(arena, value, value);
+}
+
+txn__filter *txn__filter_values(struct base_arena *arena, struct base_bytes first,
+                                struct base_bytes last)
+{
     Google__Bigtable__V2__ValueRange *range = MESSAGE(arena, ValueRange, value_range);
     range->start_value_case = GOOGLE__BIGTABLE__V2__VALUE_RANGE__START_VALUE_START_VALUE_CLOSED;
-    range->start_value_closed = ch_data_of(value);
+    range->start_value_closed = ch_data_of(first);
     range->end_value_case = GOOGLE__BIGTABLE__V2__VALUE_RANGE__END_VALUE_END_VALUE_CLOSED;
-    range->end_value_closed = ch_data_of(value);
+    range->end_value_closed = ch_data_of(last);
     txn__filter *filter = MESSAGE(arena, RowFilter, row_filter);
     filter->filter_case = GOOGLE__BIGTABLE__V2__ROW_FILTER__FILTER_VALUE_RANGE_FILTER;
     filter->value_range_filter = range;
@@ -124,8 +130,8 @@ void txn__read_range(struct base_arena *arena, Google__Bigtable__V2__ReadRowsReq
         range->end_key_case = GOOGLE__BIGTABLE__V2__ROW_RANGE__END_KEY_END_KEY_OPEN;
         range->end_key_open = ch_data_of(end);
     }
-    request->rows->row_ranges = base_arena_memdup(arena, &range, sizeof(range));
-    request->rows->n_row_ranges = 1;
+    BASE_GROW(arena, request->rows->row_ranges, request->rows->n_row_ranges);
+    request->rows->row_ranges[request->rows->n_row_ranges++] = range;
 }
 
 void txn__mutate_init(struct txn__mutate *mutate, struct base_arena *arena, struct base_bytes table,

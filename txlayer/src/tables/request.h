@@ -21,6 +21,9 @@ txn__filter *txn__filter_newest(struct base_arena *arena, int32_t versions);
 txn__filter *txn__filter_strip(struct base_arena *arena);
 /* Cells whose value is exactly `value`. */
 txn__filter *txn__filter_value(struct base_arena *arena, struct base_bytes value);
+/* Cells whose value is from `first` to `last`. */
+txn__filter *txn__filter_values(struct base_arena *arena, struct base_bytes first,
+                                struct base_bytes last);
 /* The first cell of each row. */
 txn__filter *txn__filter_first(struct base_arena *arena);
 /* Cells that any of the filters lets through, once for each that does. */
@@ -29,7 +32,7 @@ txn__filter *txn__filter_chain(struct base_arena *arena, txn__filter **filters, 
 
 Google__Bigtable__V2__ReadRowsRequest *txn__read_request(struct base_arena *arena,
                                                          struct base_bytes table);
-/* Rows [start, end). An empty end means no end. */
+/* Adds the rows [start, end). An empty end means no end. */
 void txn__read_range(struct base_arena *arena, Google__Bigtable__V2__ReadRowsRequest *request,
                      struct base_bytes start, struct base_bytes end);
 

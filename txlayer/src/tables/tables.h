@@ -9,6 +9,7 @@
  * - A database's key 00 "retention" holds le32 seconds.
  * - A database's key 00 "generation" holds be64 id, u8 deleted. Unless the id is 0, the
  *   database's keys begin with 01 and the id.
+ * - A database's key 00 "generation ended" lists the ranges to drop (client/ended.h).
  * - The row 01 and a text is a note: the progress of a copy or collection, or a test for free
  *   space. */
 #ifndef TXLAYER_TABLES_H
