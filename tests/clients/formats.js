@@ -177,6 +177,19 @@ async function makeHistory() {
   const tasks = strata('ps').match(/^tabletserver\/\d+(?=.* running )/gm);
   const exists = () => tasks.some(task => /^strata_tablet_history_bytes [1-9]/m.test(strata('page', task, 'metrics')));
   await until(exists).catch(() => until('a history file exists', exists)); // a flush and a merge may take over 90 s
+// Level 6: a deleted index whose range has ended. Its id is not given again.
+const endedIndex = (...args) => strata('index', ...args, '--project', 'ended');
+async function makeEnded(folder) {
+  const client = new Datastore({ projectId: 'ended' });
+  await client.save({ key: client.key(['Grid', 1]), data: { x: range(0, 70), y: range(0, 70) } });
+  assert.strictEqual(loadGrid(folder), '1');
+  endedIndex('delete', '1');
+  await until('the index is gone', () => !endedIndex('list').includes('Grid'));
+}
+function loadGrid(folder) {
+  fs.writeFileSync(`${folder}/grid.yaml`, 'indexes:\n- kind: Grid\n  properties:\n  - name: x\n  - name: y\n');
+  endedIndex('load', `${folder}/grid.yaml`);
+  return endedIndex('list').match(/(\d+) +Grid/)[1];
 }
 
 // An archive has the answers of its release. So a question may be added here, but not changed.
@@ -191,6 +204,7 @@ async function answers() {
     byUser: await byUser(),
     audited: audited(),
     deleted: true, // marks an archive that has makeDeleted's copies
+    ended: true, // marks an archive that has makeEnded's range
     rows: await rowsOf('events'),
     viewed: await viewed().catch(missing),
     copies: await rowsOf('copies').catch(missing),
@@ -232,6 +246,7 @@ async function write(folder) {
   await makeView();
   await makeAccounts();
   await addUser();
+  await makeEnded(folder);
   await transfer(8);
   await makeHistory();
   await promisify(execFile)(`${bin}/strata`, ['down']); // tabletservers flush, and the clients see their connections end
@@ -271,6 +286,7 @@ async function compare(folder, archive) {
   if (then.copies) await compareCopies(then, Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000));
   if (then.deleted) await compareDeleted(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
   await until('an unfinished bulk delete has ended', () => undeleted() === 'n: 0');
+  if (then.ended) assert.strictEqual(loadGrid(folder), '2');
   if (then.accounts) await compareAccounts(then);
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);

@@ -9,6 +9,7 @@
 #include "rows.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "tablet/writer.h"
+#include "txlayer/ended.h"
 
 #define ADMIN_METHOD(NAME)                                       \
     (&google__bigtable__admin__v2__bigtable_table_admin__service \
@@ -56,8 +57,8 @@ static CH_WAITS struct base_status read_database(struct ch_env *env, const struc
     for (size_t turn = 0; page.more && wanted && !base_failed(status); turn ^= 1) {
         ch_time began = ch_now(env);
         base_arena_reset(&pages[turn]);
-        status = txn_scan(cell->txn, database, timestamp, &scan, ch_in(env, PAGE_S * CH_S),
-                          &pages[turn], &page);
+        status = txn_scan_live(cell->txn, database, timestamp, &scan, ch_in(env, PAGE_S * CH_S),
+                               &pages[turn], &page);
         ch_background_rest(began, BAK__WORKERS);
         for (size_t i = 0; !base_failed(status) && wanted && i < page.count; i++)
             wanted = fn(self, page.rows[i].key, page.rows[i].value);

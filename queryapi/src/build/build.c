@@ -14,9 +14,11 @@
 
 #include "chassis/fault.h"
 #include "chassis/sim.h"
+#include "chassis/version.h"
 #include "index/entries.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
+#include "ledger/ledger.h"
 #include "request/kind_walk.h"
 #include "users.h"
 
@@ -394,6 +396,33 @@ static CH_WAITS struct base_status remove_page(void *self, struct qry_page *page
     return BASE_STATUS_OK;
 }
 
+bool qry_index_has_ended(const struct txn_ended *ended, uint64_t id)
+{
+    uint8_t prefix[9] = { QRY_ROWS_COMPOSITE };
+    base_put_be64(prefix + 1, id);
+    return txn_ended_find(ended, base_bytes(prefix, sizeof(prefix))) != NULL;
+}
+
+/* Ends the prefix of `scan` if it has more than a page. The scan then finds nothing. */
+static CH_WAITS struct base_status end_if_large(struct build *b, struct txn_scan scan,
+                                                struct base_arena *arena)
+{
+    struct qry_server *server = b->request.server;
+    ch_time deadline = b->request.deadline;
+    uint64_t read_at = b->definitions->read_at;
+    struct txn_page page;
+    bool ended = false;
+    scan.bulk = false; /* or clients' requests would shorten the page */
+    BASE_TRY(txn_scan_live(server->txn, b->database, read_at, &scan, deadline, arena, &page));
+    if (page.more)
+        BASE_TRY(txn_prefix_end(server->txn, b->database, scan.start, qry_version_key(), read_at,
+                                deadline, &ended));
+    /* Nobody has counted the entries' bytes. After a failure, the regular recount finds out. */
+    if (ended)
+        base_status_drop(qry_ledger_outdate(server, b->database));
+    return BASE_STATUS_OK;
+}
+
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index, bool *done)
 {
     struct removal removal = { b, index };
@@ -406,8 +435,11 @@ struct base_status qry_build_remove(struct build *b, const struct qry_index *ind
                              .limit = qry_page_rows(b->request.server, QRY_KIND_PAGE_ROWS) };
     scan.end = qry_prefix_end(&run.arena, scan.start);
     renew_deadline(b);
-    struct base_status status = qry_run_rows(
-        &run, b->database, 0, scan, (struct qry_stage){ remove_page, &removal }, PAGES_IN_FLIGHT);
+    struct base_status status =
+        ch_cell_level(run.cluster.env) >= 6 ? end_if_large(b, scan, &run.arena) : BASE_STATUS_OK;
+    if (!base_failed(status))
+        status = qry_run_rows(&run, b->database, 0, scan,
+                              (struct qry_stage){ remove_page, &removal }, PAGES_IN_FLIGHT);
     *done = !base_failed(status);
     return base_status_unless(qry_run_end(&run, status), BASE_ABORTED);
 }

@@ -7,11 +7,14 @@
  * 2. An entity over a limit ends the index's build as failed, with the entity's key. An error that
  *    may pass (UNAVAILABLE and so on) ends the work, which is taken up again, here or elsewhere.
  * 3. Servers of several zones may do the same work at once, and the id of an index that is gone is
- *    given again. So work names an index by its id and the time of its state (qry_build_find). */
+ *    given again. So work names an index by its id and the time of its state (qry_build_find).
+ * 4. An index with more than a page of entries is removed by ending its prefix (txlayer/ended.h).
+ *    Its id is then not given again in that generation. */
 #ifndef QUERYAPI_BUILD_H
 #define QUERYAPI_BUILD_H
 
 #include "request/server.h"
+#include "txlayer/ended.h"
 
 enum { QRY_BUILD_PAGE_S = 600 }; /* the deadline of a page */
 
@@ -48,6 +51,7 @@ struct base_status qry_build_index(struct build *b, const struct qry_index *of,
  * the definitions have changed meanwhile. */
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index,
                                     bool *done) CH_WAITS BASE_MUST_CHECK;
+bool qry_index_has_ended(const struct txn_ended *ended, uint64_t id);
 struct base_status qry_build_reload(struct build *b) CH_WAITS BASE_MUST_CHECK;
 /* Reloads the definitions and finds an index again. NULL: it is gone, or its state has changed. */
 struct base_status qry_build_find(struct build *b, const struct qry_index *of,

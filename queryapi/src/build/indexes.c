@@ -2,8 +2,8 @@
  * one commit with the version row, and every later commit maintains its entries. Longer work
  * happens in the background (builds.c), and Load waits for it.
  *
- * An id is not given while it has a definition or may have rows. An index that is loaded again
- * after it failed, or while it is being deleted, gets a new id. */
+ * An id is not given while it has a definition, may have rows, or has ended. An index that is
+ * loaded again after it failed, or while it is being deleted, gets a new id. */
 #include <inttypes.h>
 
 #include "base/backoff.h"
@@ -44,7 +44,12 @@ static size_t name_bytes(const struct qry_index *index)
 static CH_WAITS struct base_status skip_used_ids(struct qry_request *request, uint64_t read_at,
                                                  uint64_t *id)
 {
+    struct txn_ended ended;
+    BASE_TRY(txn_ended_get(request->server->txn, request->database, read_at, request->deadline,
+                           request->arena, &ended));
     for (;; ++*id) {
+        if (qry_index_has_ended(&ended, *id))
+            continue;
         uint8_t prefix[9] = { QRY_ROWS_COMPOSITE };
         base_put_be64(prefix + 1, *id);
         struct txn_scan scan = { base_bytes(prefix, sizeof(prefix)), .keys_only = true,

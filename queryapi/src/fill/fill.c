@@ -90,7 +90,16 @@ static CH_WAITS struct base_status try_begin(struct step *s)
     fill->was_unowned = s->state.phase == QRY_UNOWNED;
     s->state.commit.stays_deleted = true;
     s->state.commit.frees = fill->action == QRY_DO_ABANDON;
-    return qry_database_write(d, s->state.commit, writes, 2);
+    struct txn_ended ended = { 0 };
+    if (s->state.phase == QRY_ABSENT)
+        BASE_TRY(txn_ended_get(d.txn, d.name, s->state.read_at, d.deadline, d.arena, &ended));
+    if (!ended.count)
+        return qry_database_write(d, s->state.commit, writes, 2);
+    /* The source may use index ids that have ended in this generation. */
+    BASE_TRY(qry_upkeep_replaces(d));
+    s->state.commit.writes = writes;
+    s->state.commit.write_count = 2;
+    return txn_replace(d.txn, d.name, &(struct txn_replacement){ 0 }, &s->state.commit, d.deadline);
 }
 
 struct base_status qry_fill_begin(struct qry_fill *fill)

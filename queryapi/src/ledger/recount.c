@@ -7,6 +7,7 @@
 #include "entity/rows.h"
 #include "ledger.h"
 #include "request/stall.h"
+#include "txlayer/ended.h"
 
 enum {
     US_A_BYTE = 100, /* between two counts: about a thousand times as long as a count takes */
@@ -48,8 +49,8 @@ static CH_WAITS struct base_status count(struct qry_server *server, const char *
         int tries = 0;
         do {
             began = ch_now(server->env);
-            status = txn_scan(server->txn, database, read_at, &scan, began + PAGE_S * CH_S, &arena,
-                              &page);
+            status = txn_scan_live(server->txn, database, read_at, &scan, began + PAGE_S * CH_S,
+                                   &arena, &page);
         } while (from->len > 0 && qry_pause_to_retry(server->env, &status, &tries));
         if (!base_failed(status) && page.count > 0)
             *bytes += bytes_of(&page);

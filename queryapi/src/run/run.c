@@ -8,6 +8,8 @@
 #include "chassis/env.h"
 #include "chassis/proto.h"
 #include "records.h"
+#include "entity/rows.h"
+#include "txlayer/ended.h"
 
 enum {
     US_A_SECOND = 1000000,
@@ -280,7 +282,11 @@ static CH_WAITS struct base_status rows_read(void *self, struct qry_page *page)
     struct scanning *s = self;
     struct qry_database d = qry_run_database(s->run, s->database, &page->arena);
     struct txn_page rows;
-    BASE_TRY(txn_scan(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows));
+    /* Only prefixes of composite indexes end. */
+    bool skips = !s->scan.start.len || s->scan.start.data[0] <= QRY_ROWS_COMPOSITE;
+    BASE_TRY(skips
+                 ? txn_scan_live(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows)
+                 : txn_scan(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows));
     page->items = rows.rows;
     page->count = rows.count;
     page->last = !rows.more;

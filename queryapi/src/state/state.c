@@ -5,6 +5,7 @@
 #include "chassis/proto.h"
 #include "google/firestore/admin/v1/database.pb-c.h"
 #include "strata/queryapi/v1/indexes.pb-c.h"
+#include "txlayer/ended.h"
 
 #define OWNER " in operation "
 #define FENCED ", which was cancelled,"
@@ -158,7 +159,7 @@ struct base_status qry_state_has_rows(struct qry_database d, struct qry_state *s
     state->commit.read_range_count = 1;
     *has = false;
     for (struct txn_page page = { .more = true }; page.more && !*has;) {
-        BASE_TRY(txn_scan(d.txn, d.name, state->read_at, &scan, d.deadline, d.arena, &page));
+        BASE_TRY(txn_scan_live(d.txn, d.name, state->read_at, &scan, d.deadline, d.arena, &page));
         *has = page.count > 0 && !base_bytes_eq(page.rows[0].key, QRY_VERSION_ROW);
         txn_scan_advance(&scan, &page);
     }

@@ -64,6 +64,24 @@ const IN_BACKUPS = [{
     assert.match(await client.strata('queries'), /FROM Sale WHERE customer = \?/);
   },
 }, {
+  name: 'a deleted index that waits for its drop',
+  index: (client, ...args) => client.strata('index', ...args, '--database', 'orders'),
+  load(client) {
+    return this.index(client, 'load', client.file('grid.yaml', 'indexes:\n- kind: Grid\n  properties:\n  - name: x\n  - name: y\n'));
+  },
+  async use(client) {
+    const put = size => client.strata('put', 'Grid/1', JSON.stringify({ x: range(size), y: range(size) }), '--database', 'orders');
+    await put(70);
+    await this.load(client);
+    await this.index(client, 'delete', (await this.index(client, 'list')).match(/(\d+) +Grid/)[1]);
+    await until('the index is gone', async () => !(await this.index(client, 'list')).includes('Grid'));
+    await put(2);
+  },
+  async verify(client) {
+    await this.load(client);
+    assert.deepStrictEqual(await orderIds(client, 'SELECT x, y FROM Grid'), [1, 1, 1, 1]);
+  },
+}, {
   name: 'pessimistic transactions on hot keys in two shards',
   async use(client) {
     for (const name of ['alice', 'zoe']) await client.strata('put', `Account/${name}`, '{"money": 100}', '--database', 'bank');

@@ -7,11 +7,13 @@
 #include "calls.h"
 #include "chassis/service.h"
 #include "chassis/trouble.h"
+#include "chassis/version.h"
 #include "client/shards.h"
 #include "copy/part.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "memory/database.h"
 #include "store/lease.h"
+#include "txlayer/ended.h"
 
 /* These begin on shards 0, 1 and 2. */
 #define USERS "projects/users/databases/(default)"
@@ -246,6 +248,24 @@ static void half_cloned(void *arg)
 Test(backup_faults, a_half_made_clone_is_left_out_until_it_is_abandoned)
 {
     tell(half_cloned, 1);
+}
+
+static void prefix_ended(void *arg)
+{
+    CH_FIBER_ENTRY();
+    bool done;
+    world_raise_level(world);
+    write_row(SHOP, "Cx1", "ended");
+    OK(txn_prefix_end(cell.txn, inner_name(SHOP), BASE_BYTES_LIT("Cx"), key_of("a"), 0, soon(),
+                      &done));
+    OK(bak_restore(store, &cell, back_up(SHOP), &(struct bak_restore){ { SHOP }, COPY }));
+    cr_assert(read_row(COPY, "a").found && !read_row(COPY, "Cx1").found);
+}
+
+Test(backup_faults, rows_that_wait_for_their_drop_are_left_out)
+{
+    world_stamp = CH_STAMP_MARK "6 test";
+    tell(prefix_ended, 1);
 }
 
 /* ---- rows that a recovery has lost ---- */
