@@ -228,20 +228,37 @@ BED_TEST(a_removal_does_not_wait_for_a_failing_build)
     cr_assert_eq(count_entries(t), 0u);
 }
 
+static void create_index(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct bed *t = arg;
+    bed_call(t, ADMIN_CREATE_INDEX,
+             "{'index':{'kind':'A','ancestor':'NONE','properties':["
+             "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
+}
+
+/* The most memory that a build takes. The build may be over before the call returns. */
+static CH_WAITS size_t memory_of_build(struct bed *t)
+{
+    struct ch_gate gate;
+    size_t most = 0;
+    t->store.delay_us_max = 100000;
+    ch_gate_init(&gate, t->env, "create");
+    OK(ch_gate_spawn(&gate, "create", create_index, t));
+    for (; !most || t->server->builds; ch_sleep_until(t->env, ch_in(t->env, CH_MS)))
+        most = t->server->memory > most ? t->server->memory : most;
+    ch_gate_join_always(&gate);
+    return most;
+}
+
 /* The memory of a page grows with its entries, not with their square. */
 BED_TEST(build_of_entities_with_many_entries)
 {
-    size_t most = 0;
     for (int i = 1; i <= 200; i++)
         bed_call(t, COMMIT, WRITE("insert"),
                  base_arena_printf(&t->arena, "{'key':{'path':[{'kind':'A','id':'%d'}]},%s", i,
                                    strstr(with_arrays(t, 6), "'properties'")));
-    t->store.delay_us_max = 100000;
-    bed_call(t, ADMIN_CREATE_INDEX,
-             "{'index':{'kind':'A','ancestor':'NONE','properties':["
-             "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
-    for (; t->server->builds; ch_sleep_until(t->env, ch_in(t->env, CH_MS)))
-        most = t->server->memory > most ? t->server->memory : most;
+    size_t most = memory_of_build(t);
     cr_assert_eq(count_entries(t), 200u * 36);
     cr_assert(most > 1 << 20 && most < 10 << 20, "%zu", most);
 }
@@ -253,13 +270,7 @@ BED_TEST(build_of_an_exploding_index)
         bed_call(t, COMMIT, WRITE("insert"),
                  base_arena_printf(&t->arena, "{'key':{'path':[{'kind':'A','id':'%d'}]},%s", i,
                                    strstr(with_arrays(t, 70), "'properties'")));
-    size_t most = 0;
-    t->store.delay_us_max = 100000;
-    bed_call(t, ADMIN_CREATE_INDEX,
-             "{'index':{'kind':'A','ancestor':'NONE','properties':["
-             "{'name':'a','direction':'ASCENDING'},{'name':'b','direction':'ASCENDING'}]}}");
-    for (; t->server->builds; ch_sleep_until(t->env, ch_in(t->env, CH_MS)))
-        most = t->server->memory > most ? t->server->memory : most;
+    size_t most = memory_of_build(t);
     cr_assert_eq(count_entries(t), 12u * 70 * 70);
     cr_assert_lt(most, 8u << 20, "%zu", most);
 }
