@@ -1,6 +1,6 @@
 /* collect.c: deletes the rows of a database's earlier generations, after it was deleted, reset or
- * replaced. Reads of the past see the rows for the database's
- * retention. The round's state is empty, or says that the current pass may be the last. */
+ * replaced. Reads of the past see the rows for the database's retention. The round's state is
+ * empty, or says that the current pass may be the last. */
 #include "build/build.h"
 #include "upkeep.h"
 

@@ -20,6 +20,8 @@ static void with_generations(void *arg)
     CH_FIBER_ENTRY();
     struct ch_naming *naming = world_naming(world, 0);
     const char *target = base_arena_printf(&arena, "/%s/txserver", world->zones[0].name);
+    if (world->zone_count > 1) /* the other stories run on a plain service */
+        world_take_horizons(world);
     plain = client;
     client = txn_client_new(env(), &(struct txn_client_options){ naming, target, true });
     story(NULL);

@@ -88,7 +88,7 @@ static void idle(void *arg)
     CH_FIBER_ENTRY();
     world_take_horizons(world);
     set("a=1 k=1");
-    rest(5 * CH_S);
+    rest(COLLECTED); /* until then it looks up the row of ended ranges */
     uint64_t reads = table_reads();
     rest(650 * CH_S);
     uint64_t entries = log_entries();
@@ -184,10 +184,10 @@ static void upgraded(void *arg)
     set("k=");
     world_take_horizons(world);
     rest(5 * CH_S);
-    uint64_t reads = table_reads();
+    uint64_t rows = tablet_double_counts(world->tablet).rows_read;
     cr_assert_eq(versions(0, "db", "k"), 1);
     rest(COLLECTED);
-    cr_assert(versions(0, "db", "k") == 0 && table_reads() == reads);
+    cr_assert(versions(0, "db", "k") == 0 && tablet_double_counts(world->tablet).rows_read == rows);
 }
 
 Test(horizons, the_sweep_ends_when_the_table_begins_to_take_them)

@@ -16,6 +16,8 @@
 
 enum {
     TICK_S = 10,
+    DROPS_S = 60,
+    DROP_TIMEOUT_S = 20,
     FLOOR_S = 10,    /* behind the applied commits, so that most transactions read above it */
     OVERDUE_S = 600, /* behind the horizon */
     BEHIND_S = 300,  /* with overdue versions, before that is a trouble */
@@ -29,6 +31,7 @@ enum {
 struct txn__collected {
     UT_hash_handle hh;
     uint64_t changed; /* no commit is later */
+    uint64_t dropped; /* the ranges that had ended by then are gone */
     struct txn__horizon told;
     ch_time due, pause;
     ch_time fails_since, behind_since; /* 0: not in its last turn */
@@ -131,13 +134,13 @@ static void went_well(struct collector *collector, const void *culprit, ch_time 
         ch_trouble_over(collector->lead->env, collector->trouble);
 }
 
-/* A zone that copies is no failure, and the sweep reports its own. */
+/* A zone that copies is no failure. */
 static void report(struct collector *collector, struct txn__collected *database,
                    const struct base_status *status, uint64_t overdue_bytes)
 {
     struct txn__lead *lead = collector->lead;
     struct base_bytes name = base_bytes(database->name, database->len);
-    if (base_failed(*status) && status->code != TXN__LACKING && !lead->sweeps) {
+    if (base_failed(*status) && status->code != TXN__LACKING) {
         if (has_lasted(collector, database, &database->fails_since, FAILING_S))
             ch_trouble_because(lead->env, collector->trouble, status->reason,
                                "MVCC garbage collection fails in database %.*s: %s", BASE_FMT(name),
@@ -231,12 +234,34 @@ struct base_status txn__horizon_find(struct txn__lead *lead, struct base_bytes d
 }
 
 /* A zone's copy writes tombstones with its own timestamps, long after the commits (Z5). */
+static uint64_t last_change(struct txn__lead *lead, const struct txn__collected *database)
+{
+    const struct txn__zone *zone = txn__shard_zone(lead->shard);
+    return MAX(database->changed, zone ? zone->since : 0);
+}
+
 static bool is_finished(struct txn__lead *lead, const struct txn__collected *database)
 {
     const struct txn__horizon *told = &database->told;
-    const struct txn__zone *zone = txn__shard_zone(lead->shard);
-    uint64_t changed = MAX(database->changed, zone ? zone->since : 0);
-    return told->overdue > changed + (told->floor - told->horizon) / FINISH_PARTS;
+    return told->overdue >
+           last_change(lead, database) + (told->floor - told->horizon) / FINISH_PARTS;
+}
+
+/* It looks for ended ranges now and then, and a last time when the horizon has passed all
+ * changes. */
+static CH_WAITS struct base_status drop_ended(struct txn__lead *lead,
+                                              struct txn__collected *database)
+{
+    uint64_t horizon = database->told.horizon;
+    uint64_t changed = last_change(lead, database);
+    ch_time every = MIN(lead->shard->config->sweep_every, DROPS_S * CH_S);
+    if (database->dropped > changed ||
+        (horizon <= changed && before(horizon, every) < database->dropped))
+        return BASE_STATUS_OK;
+    BASE_TRY(txn__drops_run(lead, base_bytes(database->name, database->len), horizon,
+                            ch_in(lead->env, DROP_TIMEOUT_S * CH_S)));
+    database->dropped = horizon;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status tell(struct txn__lead *lead, struct txn__collected *database,
@@ -249,7 +274,8 @@ static CH_WAITS struct base_status tell(struct txn__lead *lead, struct txn__coll
         txn__data_set_horizon(lead->shard->tables, name, &database->told, collected);
     if (!base_failed(status) || status.code == BASE_UNIMPLEMENTED)
         lead->sweeps = base_failed(status);
-    return base_status_unless(status, BASE_UNIMPLEMENTED);
+    BASE_TRY(base_status_unless(status, BASE_UNIMPLEMENTED));
+    return drop_ended(lead, database);
 }
 
 static CH_WAITS void take_turn(struct collector *collector, struct txn__collected *database)
