@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "groups.h"
+#include "tables/tables.h"
 #include "txlayer/listing.h"
 
 static const char *const fixed[] = { "--spread-commits=0", NULL };
@@ -335,6 +336,48 @@ Test(spread, a_former_owner_revives_no_row_behind_a_copy)
 {
     /* Z8. The zone has missed the new owner's delete, and gets the former owner's write late. */
     run_zones(former_owner_lags, ch_sim_seed(1), 3, 3, two_and_a_witness);
+}
+
+/* Writes a row straight to the third zone's table. */
+static CH_WAITS void plant(const char *key, uint64_t timestamp)
+{
+    struct tab_client_options options = { .target = "/zone-c/tabletserver" };
+    struct txn__tables tables = { env(), tab_client_new(env(), &options),
+                                  BASE_BYTES_LIT(TXN__DATA_TABLE) };
+    struct txn__logged_write write = { .key = base_bytes_str(key),
+                                       .value = BASE_BYTES_LIT("stale") };
+    struct txn__cell_write cell = { BASE_BYTES_LIT("db"), timestamp, &write };
+    OK(txn__tables_ensure(&tables, "test", soon()));
+    OK(txn__data_put(&tables, &cell, 1, false, soon()));
+    tab_client_free(tables.client);
+}
+
+static size_t third_zone_versions(struct base_bytes row)
+{
+    return tablet_double_cells(world->zones[2].tablet, TXN__DATA_TABLE, row);
+}
+
+static void zone_joins(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    uint64_t written = set("b=stale b2=kept");
+    move("b", "c", 2);
+    set("b=");
+    plant("b", written);
+    cr_assert_eq(third_zone_versions(BASE_BYTES_LIT("db\0b")), 1);
+    world_add(world);
+    rest(120 * CH_S);
+    cr_assert_eq(probes("txlayer zone left behind"), 0, "the copy must be the zone's first");
+    cr_assert_eq(third_zone_versions(BASE_BYTES_LIT("db\0b2")), 1);
+    cr_assert_gt(third_zone_versions(BASE_BYTES_LIT("db\0b")), 1, "the row has no tombstone");
+}
+
+Test(spread, a_new_zone_keeps_no_row_that_another_owner_has_deleted)
+{
+    /* Z8. The zone has the row as if it had joined the former owner before the write. It joins the
+     * new owner after the delete. */
+    run_zones(zone_joins, ch_sim_seed(1), 3, 2, fixed);
 }
 
 static void crosswise(void *arg)

@@ -90,9 +90,3 @@ Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout
     cr_assert(swarm_reached("txlayer cached page confirmed"));
     cr_assert(swarm_reached("txlayer cached page outdated"));
 }
-
-Test(spread_sim, a_new_zone_keeps_no_row_that_another_owner_has_deleted)
-{
-    /* Z8. The zone joins one owner before a write, and another after that has deleted the row. */
-    run_seed(1007783734);
-}
