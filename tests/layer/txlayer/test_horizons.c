@@ -292,6 +292,29 @@ Test(horizons, a_zone_gets_none_while_it_copies_and_then_collects_what_the_copy_
         FLAGS(BRISK, "--shards=1", "--retention=60s", "--log-bytes=6KiB", "--behind-bytes=4KiB"));
 }
 
+static void copied(void *arg)
+{
+    CH_FIBER_ENTRY();
+    enum { NEW = 2 };
+    world_take_horizons(world);
+    set("k=stuck");
+    for (int i = 0; i < 200; i++, rest(50 * CH_MS))
+        delete_in("shop"); /* until the log has no commit of "db" */
+    set_faults(NEW, (struct tablet_double_faults){ .stuck = "stuck" });
+    world_add(world);
+    rest(60 * CH_S);
+    cr_assert(!versions(NEW, "db", "k") && !told(NEW, "db")->calls);
+    set_faults(NEW, (struct tablet_double_faults){ 0 });
+    rest(30 * CH_S);
+    cr_assert_eq(versions(NEW, "db", "k"), 1);
+    cr_assert_gt(told(NEW, "db")->calls, 0);
+}
+
+Test(horizons, a_new_zone_lists_the_databases_that_its_copy_has_brought)
+{
+    run_zones(copied, ch_sim_seed(1), 3, 2, FLAGS(BRISK, "--shards=1", "--log-bytes=6KiB"));
+}
+
 static void lagging(void *arg)
 {
     CH_FIBER_ENTRY();
