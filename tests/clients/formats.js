@@ -177,6 +177,8 @@ async function makeHistory() {
   const tasks = strata('ps').match(/^tabletserver\/\d+(?=.* running )/gm);
   const exists = () => tasks.some(task => /^strata_tablet_history_bytes [1-9]/m.test(strata('page', task, 'metrics')));
   await until(exists).catch(() => until('a history file exists', exists)); // a flush and a merge may take over 90 s
+}
+
 // Level 6: a deleted index whose range has ended. Its id is not given again.
 const endedIndex = (...args) => strata('index', ...args, '--project', 'ended');
 async function makeEnded(folder) {

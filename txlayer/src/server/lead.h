@@ -393,6 +393,7 @@ void txn__horizons_free(struct txn__lead *lead);
 /* TXN__LACKING: the zone is incomplete for one of the database's owners. */
 struct base_status txn__horizon_find(struct txn__lead *lead, struct base_bytes database,
                                      struct txn__horizon *found) CH_WAITS BASE_MUST_CHECK;
+
 /* ---- drops.c ---- */
 /* Drops the ranges that have ended by the horizon. After a failure, the next call goes on. */
 struct base_status txn__drops_run(struct txn__lead *lead, struct base_bytes database,

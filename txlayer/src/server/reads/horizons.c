@@ -312,13 +312,8 @@ static CH_WAITS void tick(struct collector *collector)
     struct txn__lead *lead = collector->lead;
     const struct txn__zone *zone = txn__shard_zone(lead->shard);
     bool advanced = false;
-    if (!zone || !zone->complete) { /* the copy may bring further databases */
-        ch_trouble_over(lead->env, collector->trouble);
-        collector->all_listed = false;
-        base_buf_clear(&collector->listed[0]);
-        base_buf_clear(&collector->listed[1]);
+    if (!zone || !zone->complete) /* the listing must follow the copy */
         return;
-    }
     list_some(collector);
     note_sharded(lead);
     struct txn__collected *database = lead->collected;
