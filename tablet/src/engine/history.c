@@ -233,6 +233,8 @@ static struct tab_tidy_plan plan_current(const struct tab_history *history)
     for (size_t i = 0; i < tidy->count; i++)
         if (plan.taken[i])
             plan.freed += dead_bytes(tidy, &trial, i, length / entries);
+    if (!tidy->pressed && (double)tidy->hidden_bytes * QUIET_PARTS >= own)
+        plan.freed = MAX(plan.freed, (double)tidy->hidden_bytes);
     double due_s = MAX(TAB_SETTLED_S, tidy->pressed ? 0 : MIN(own / SLOW_BYTES_A_S, TAB_DELETED_S));
     if (plan.freed * (100 * recent < own ? QUIET_PARTS : BUSY_PARTS) >= own)
         due_s = TAB_TIDY_S;

@@ -25,6 +25,7 @@ struct tab_history {
  *    - a tenth, and few dead versions have come for TAB_HISTORY_QUIET_S;
  *    - anything, after a time that grows with their size from TAB_SETTLED_S to TAB_DELETED_S.
  *    A file without marks counts as dead, and so do unnamed prefixes' dead versions after an hour.
+ *    No mark shows the size of what another file supersedes, so `hidden_bytes` count too.
  * 3. All files are merged if a file has a late write, and no memtable has one.
  * 4. A history file is rewritten for its expired prefixes, unless the others will soon follow.
  * 5. Beyond TAB_HISTORY_WINDOWS files in a group, four neighbours in time are merged. */

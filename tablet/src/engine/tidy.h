@@ -25,7 +25,7 @@ struct tab_tidy {
     int64_t now_us;
     bool pressed;          /* disks or a quota are full, so nothing waits a day or for expiry */
     uint64_t new_bytes;    /* so many beside a group's largest file are taken for new rows */
-    uint64_t hidden_bytes; /* in deleted rows, if they were measured */
+    uint64_t hidden_bytes; /* in deleted or superseded rows, if they were measured */
     int64_t guess_from_s;  /* the age from which tab_file_guess_expired counts */
     size_t count;
     struct tab_tidy_file files[TAB_FILES_MAX];

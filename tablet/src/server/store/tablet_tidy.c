@@ -1,7 +1,8 @@
 /* tablet_tidy.c: applies engine/tidy.h to a tablet: see tablet.h.
  *
- * No record shows how much a deleted range or row hides. A *survey* measures that in the files'
- * indexes. It may wait, so a merger does it, and the result is kept until the view changes. */
+ * No record shows how much a deleted range or row hides, or a newer version in a versioned table. A
+ * *survey* measures that in the files' indexes. It may wait, so a merger does it, and the result is
+ * kept until the view changes. */
 #include <sys/param.h>
 
 #include "chassis/clock.h"
@@ -57,6 +58,27 @@ static bool is_settled(const struct tab_tablet *tablet)
     return true;
 }
 
+static bool may_supersede(const Strata__Tablet__V1__SstableMeta *file,
+                          const Strata__Tablet__V1__SstableMeta *other)
+{
+    return file->marks && !tab_is_history(file) && !tab_is_history(other) &&
+           other->seq_max < file->seq_max && tab_files_overlap(file, other);
+}
+
+/* A file with many rows is worth reading only if it could supersede a good part of the others. */
+static bool has_versions_to_measure(const struct tab_view *view, const struct tab_sstable *file)
+{
+    uint64_t rows = 0, older = 0;
+    for (size_t i = 0; file->meta->marks && i < view->file_count; i++) {
+        if (may_supersede(file->meta, view->files[i]->meta)) {
+            rows += view->files[i]->meta->rows;
+            older += view->files[i]->meta->length;
+        }
+    }
+    return older > 8 * file->meta->length &&
+           (file->meta->rows <= SURVEY_ROWS_MAX || 8 * file->meta->rows >= rows);
+}
+
 /* The whole file is read to find its deleted rows, so it must be small beside what they may
  * hide. */
 static bool has_rows_to_measure(const struct tab_view *view, const struct tab_sstable *file)
@@ -65,7 +87,7 @@ static bool has_rows_to_measure(const struct tab_view *view, const struct tab_ss
     for (size_t i = 0; rows && rows <= SURVEY_ROWS_MAX && i < view->file_count; i++)
         if (tab_file_may_hide(file->meta, view->files[i]->meta))
             older += view->files[i]->meta->length;
-    return older > 2 * file->meta->length;
+    return older > 2 * file->meta->length || has_versions_to_measure(view, file);
 }
 
 static bool needs_survey(const struct tab_tablet *tablet)
@@ -97,17 +119,18 @@ static CH_WAITS struct base_status measure_ranges(const struct tab_ranges *range
 }
 
 static CH_WAITS struct base_status measure_row(const struct tab_view *view,
-                                               const struct tab_key *deletion, uint64_t *sum)
+                                               const struct tab_key *newer, uint64_t *sum)
 {
     struct base_status status = BASE_STATUS_OK;
     struct base_buf scratch = { 0 }, after = { 0 };
-    struct base_bytes row = tab_key_plain(deletion->row, true, &scratch);
+    struct base_bytes row = tab_key_plain(newer->row, true, &scratch);
     base_buf_set(&after, row);
     base_buf_put_u8(&after, 0);
     for (size_t i = 0; i < view->file_count && !base_failed(status); i++) {
         struct tab_sstable *file = view->files[i];
         uint64_t bytes = 0;
-        if (file->meta->group != TAB_CHANGES && file->meta->seq_max < deletion->seq)
+        if (file->meta->group != TAB_CHANGES && file->meta->seq_max < newer->seq &&
+            (newer->kind != TAB_CELL || !tab_is_history(file->meta)))
             status = tab_sstable_measure(file, row, base_buf_bytes(&after), &bytes, NULL);
         *sum += bytes;
     }
@@ -121,15 +144,20 @@ static CH_WAITS struct base_status measure_rows(const struct tab_view *view,
 {
     struct base_status status = BASE_STATUS_OK;
     struct tab_iter *at = tab_sstable_iter(file, false);
+    struct base_buf last_row = { 0 };
     struct tab_key key;
     for (tab_iter_seek(at, BASE_BYTES_EMPTY); at->valid && !base_failed(status);
          tab_iter_next(at)) {
-        if (tab_key_parse(at->key, &key) && key.kind == TAB_ROW_DELETE)
+        if (tab_key_parse(at->key, &key) && (key.kind == TAB_ROW_DELETE || file->meta->marks) &&
+            !base_bytes_eq(key.row, base_buf_bytes(&last_row))) {
+            base_buf_set(&last_row, key.row);
             status = measure_row(view, &key, sum);
+        }
         ch_yield_background();
     }
     if (!base_failed(status))
         status = base_status_copy(&at->status);
+    base_buf_free(&last_row);
     tab_iter_free(at);
     return status;
 }

@@ -135,6 +135,30 @@ STORY(scans_that_meet_many_tombstones_ask_for_a_merge)
     cr_assert_leq(scan_cost(0, NOW), LIVE + 2);
 }
 
+static CH_WAITS void supersede_large_values(enum kind by)
+{
+    enum { LARGE = 10 };
+    put(0, LARGE, PREFIX_ROWS, 1, VALUE);
+    set_value_bytes(300000);
+    put(0, 0, LARGE, 1, VALUE);
+    settle();
+    set_value_bytes(3);
+    put(0, 0, LARGE, 2, by);
+    tell(0, 100, 100);
+    settle();
+    cr_assert_eq(files().current_entries, PREFIX_ROWS - (by == TOMBSTONE ? LARGE : 0));
+}
+
+STORY(large_values_go_when_small_ones_replace_them)
+{
+    supersede_large_values(VALUE);
+}
+
+STORY(large_values_go_when_they_are_deleted_among_small_ones)
+{
+    supersede_large_values(TOMBSTONE);
+}
+
 STORY(an_idle_tablet_rewrites_nothing)
 {
     age(0);

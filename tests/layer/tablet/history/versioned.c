@@ -17,6 +17,7 @@ int64_t horizons[PREFIXES];
 struct tab_collected collected;
 static struct version *model[PREFIXES][PREFIX_ROWS];
 static int rows_used;
+static struct base_bytes value;
 static void (*body)(void);
 static bool begins_upgraded;
 
@@ -34,6 +35,7 @@ void upgrade(void)
 
 static CH_WAITS void begin(void)
 {
+    set_value_bytes(3);
     if (begins_upgraded)
         upgrade();
     OK(tab_ensure_table(client, TAB_OWN_INSTANCE, "v", &(struct tab_family_def){ "d", 0 }, 1,
@@ -78,6 +80,14 @@ static Google__Bigtable__V2__MutateRowsRequest *request_with(const char *mutatio
         TEXT("{'tableName':'" VERSIONED "','entries':[{'mutations':[{%s}]}]}", mutation));
 }
 
+void set_value_bytes(size_t bytes)
+{
+    uint8_t *data = base_arena_alloc(&arena, bytes);
+    for (size_t i = 0; i < bytes; i++)
+        data[i] = (uint8_t)(ch_random(env) | 1);
+    value = base_bytes(data, bytes);
+}
+
 void put(int prefix, int from, int to, int64_t time, enum kind kind)
 {
     typedef Google__Bigtable__V2__MutateRowsRequest__Entry entry;
@@ -85,8 +95,9 @@ void put(int prefix, int from, int to, int64_t time, enum kind kind)
     entry **entries = BASE_NEW_ARRAY(&arena, entry *, to - from);
     for (int i = VALUE; i <= TOMBSTONE; i++)
         forms[i] =
-            request_with(TEXT("'setCell':{'familyName':'d','timestampMicros':%lld,'value':'%s'}",
-                              (long long)time * 1000, i == VALUE ? "AQID" : "AA=="));
+            request_with(TEXT("'setCell':{'familyName':'d','timestampMicros':%lld,'value':'AA=='}",
+                              (long long)time * 1000));
+    forms[VALUE]->entries[0]->mutations[0]->set_cell->value = ch_data_of(value);
     for (int row = from; row < to; row++) {
         const struct version *known = version_before(prefix, row, time + 1);
         struct version added = { model[prefix][row], time, kind };

@@ -29,6 +29,8 @@ struct base_bytes row_of(int prefix, int row);
 
 /* Writes the rows [from, to). A version that exists is written again as it was. */
 void put(int prefix, int from, int to, int64_t time, enum kind kind) CH_WAITS;
+/* Later values have so many random bytes, until the story ends. */
+void set_value_bytes(size_t bytes);
 /* Deletes all versions of a row, by a mutation. */
 void erase(int prefix, int row) CH_WAITS;
 void tell(int prefix, int64_t floor, int64_t horizon) CH_WAITS;
