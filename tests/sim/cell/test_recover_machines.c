@@ -340,6 +340,13 @@ Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
     run_seeds(1, DAMAGES, DAMAGE_COUNT, DAMAGE_COUNT);
 }
 
+Test(sim_cell, a_corrected_byte_costs_no_history, .timeout = 300)
+{
+    /* In this world a tablet has a wrong byte in a history file, and none in its current files. */
+    world = (struct world){ .machines = 1, .faults = DAMAGES, .fault_count = DAMAGE_COUNT };
+    run_seed(100006);
+}
+
 static void run_lost_file(void *current)
 {
     CH_FIBER_ENTRY();

@@ -254,7 +254,8 @@ static CH_WAITS struct base_status replace_corrupt(struct rebuild *r, sstable_me
     struct tab_span rows;
     BASE_TRY(tab__copy_readable(r->s, file, path));
     file->marks = old.marks;
-    note_loss(r, file);
+    if (file->entries < old.entries) /* a single wrong byte is corrected */
+        note_loss(r, file);
     if (!rows_of(r, &old, &rows))
         return BASE_STATUS_OK;
     return tab__salvage_damage(r->s, rows.start, rows.end,
