@@ -1,4 +1,5 @@
 /* No deleted row returns, and reads in the past stay exact: ADR 0050, H1 to H5. */
+#include <inttypes.h>
 #include <sys/param.h>
 
 #include "engine/marks.h"
@@ -246,7 +247,7 @@ static CH_WAITS void random_story(void)
 Test(tablet_history, random_stories_agree_with_the_model, .timeout = 3000)
 {
     for (uint64_t i = 0; i < seeds_count(4); i++) {
-        fprintf(stderr, "seed %llu\n", (unsigned long long)(seeds_first(1) + i));
+        fprintf(stderr, "seed %" PRIu64 "\n", seeds_first(1) + i);
         versioned_run(random_story, seeds_first(1) + i, true);
     }
 }
