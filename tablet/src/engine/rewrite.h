@@ -1,6 +1,7 @@
 /* rewrite.h: copies what is live in some sources into new files, one for each locality group. A
  * flush does that with memtables, a compaction with files. It knows nothing of tablets, so it runs
- * in a tabletserver or in a compactor.
+ * in a tabletserver or in a compactor. In a versioned table it also writes history files and
+ * drops expired versions (versions.h).
  *
  * A file's record lists the families in it. So a read finds its cells however the groups were set
  * when the file was written. */

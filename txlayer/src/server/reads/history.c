@@ -1,9 +1,9 @@
 /* history.c: how far back a database can be read: README.md, invariants G2, G5 and G6.
  *
- * Reads and the sweep ask the same function, txn__history_at. Its answer follows from a timestamp
- * and from one row of the database at that timestamp, so all members of all zones agree on it. It
- * never falls as the timestamp grows. Reads ask about the present and the sweep about the past, so
- * the sweep removes only what reads are refused. */
+ * Reads and the collector ask the same function, txn__history_at. Its answer follows from a
+ * timestamp and from one row of the database at that timestamp, so all members of all zones agree
+ * on it. It never falls as the timestamp grows. Reads ask about the present and the collector about
+ * the past, so the collector removes only what reads are refused. */
 #include "base/codec.h"
 #include "server/lanes.h"
 #include "message.h"
@@ -68,7 +68,7 @@ struct base_status txn__history_check(struct txn__lead *lead, struct base_bytes 
     const struct txn__lane *lane = txn__lane_if_spread(lead, database);
     struct txn_history history;
     now = lead->shard->closed > now ? lead->shard->closed : now;
-    if (lane && lane->following.decided > now) /* the sweep has asked about that time */
+    if (lane && lane->following.decided > now) /* the collector has asked about that time */
         now = lane->following.decided;
     if (timestamp >= before(now, usual_us(lead)))
         return BASE_STATUS_OK;

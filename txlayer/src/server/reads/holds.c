@@ -2,8 +2,8 @@
  * reads them all (txn_hold_new).
  *
  * A hold's timestamp is TXN__HOLD_BEGIN_S old at most when it appears, and no answer is used for
- * longer than FRESH_S. The sweep stays a minute behind. So it has seen the hold before it could do
- * harm. When the masters cannot be asked, nothing is pruned. */
+ * longer than FRESH_S. The collector stays a minute behind. So it has seen the hold before it could
+ * do harm. When the masters cannot be asked, nothing is pruned. */
 #include <stdlib.h>
 
 #include "server/lead.h"
