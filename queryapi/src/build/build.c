@@ -30,7 +30,7 @@ enum {
     BATCH_BYTES = QRY_KIND_PAGE_BYTES / 8 * 7, /* of its entities, or of its entries */
 };
 
-/* A walk over one namespace. b->definitions stay the same during it. */
+/* A walk over all namespaces. b->definitions stay the same during it. */
 struct walk {
     struct build *b;
     uint64_t index;
@@ -75,9 +75,9 @@ static CH_WAITS struct base_status read_batch(const struct walk *walk, const str
                                               size_t from, bool first, struct batch *batch)
 {
     const struct qry_kind_page *page = of->items;
-    bool came = first && page->read > 0 && !page->scanned.common.unread;
+    bool came = first && !page->scanned.common.unread;
     size_t count = batch->count =
-        came ? page->read : MIN(walk->source.limit, page->scanned.count - from);
+        came ? page->scanned.count : MIN(walk->source.limit, page->scanned.count - from);
     batch->keys = BASE_NEW_ARRAY(&batch->arena, struct txn_key, count + 1);
     memcpy(batch->keys, page->keys + from, count * sizeof(*batch->keys));
     if (came) {
@@ -266,61 +266,33 @@ static CH_WAITS struct base_status build_page(void *self, struct qry_page *of)
     return status;
 }
 
-/* ---- all namespaces ---- */
-
-/* *index is of b->definitions. It becomes NULL if the index is no longer to be built. */
-static CH_WAITS struct base_status build_kind(struct build *b, const struct qry_index **index,
-                                              struct base_bytes name_space, const char **failure)
-{
-    while (*index) {
-        struct qry_index of = **index;
-        struct qry_run run = run_of(b);
-        struct walk walk = { b,
-                             of.id,
-                             { .run = &run,
-                               .database = b->database,
-                               .name_space = name_space,
-                               .kind = of.kind.len > 0 ? &of.kind : NULL,
-                               .from = base_buf_bytes(&b->progress.next),
-                               .limit = qry_page_rows(b->request.server, PAGE_FIRST) } };
-        renew_deadline(b);
-        struct base_status status =
-            qry_run_end(&run, qry_kind_walk(&walk.source, (struct qry_stage){ build_page, &walk },
-                                            PAGES_IN_FLIGHT));
-        if (!walk.stale && !walk.failure)
-            return status;
-        base_status_free(&status);
-        *failure = walk.failure;
-        if (walk.failure)
-            break;
-        BASE_TRY(qry_build_find(b, &of, index));
-    }
-    return BASE_STATUS_OK;
-}
+/* ---- the walk ---- */
 
 struct base_status qry_build_index(struct build *b, const struct qry_index *of,
                                    const char **failure)
 {
-    struct base_buf from = { 0 }, name_space = { 0 };
-    const struct qry_index *index;
-    bool found = true;
-    *failure = NULL;
-    struct base_status status = qry_build_find(b, of, &index);
-    base_buf_set(&from, base_buf_bytes(&b->progress.next));
-    while (!base_failed(status) && index && found && !*failure) {
-        struct base_arena arena = { 0 };
-        struct qry_request looking = b->request;
-        looking.arena = &arena;
-        status =
-            qry_next_name_space(&looking, 0, index->kind.len > 0 ? QRY_ROWS_KIND : QRY_ROWS_ENTITY,
-                                &from, &name_space, &found);
-        base_arena_free(&arena);
-        if (!base_failed(status) && found)
-            status = build_kind(b, &index, base_buf_bytes(&name_space), failure);
+    for (*failure = NULL; !*failure;) {
+        const struct qry_index *index;
+        BASE_TRY(qry_build_find(b, of, &index));
+        if (!index)
+            break;
+        struct qry_run run = run_of(b);
+        struct walk walk = { b,
+                             of->id,
+                             { .kinds = &index->kind,
+                               .kind_count = index->kind.len > 0,
+                               .from = base_buf_bytes(&b->progress.next),
+                               .limit = qry_page_rows(b->request.server, PAGE_FIRST) } };
+        renew_deadline(b);
+        struct base_status status = qry_run_end(
+            &run, qry_kind_walk(&walk.source, &run, b->database,
+                                (struct qry_stage){ build_page, &walk }, PAGES_IN_FLIGHT));
+        if (!walk.stale && !walk.failure)
+            return status;
+        base_status_free(&status);
+        *failure = walk.failure;
     }
-    base_buf_free(&from);
-    base_buf_free(&name_space);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_build_reload(struct build *b)

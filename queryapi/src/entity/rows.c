@@ -80,8 +80,7 @@ void qry_put_group(struct base_buf *out, const qry_key *key)
     put_element(out, key->path[0]);
 }
 
-/* The length of an ordered string with its end mark, or 0. */
-static size_t ordered_len(struct base_bytes in)
+size_t qry_ordered_len(struct base_bytes in)
 {
     for (size_t i = 0; i + 1 < in.len; i++) {
         if (in.data[i] != 0)
@@ -97,12 +96,12 @@ static size_t ordered_len(struct base_bytes in)
 
 size_t qry_path_root_len(struct base_bytes path)
 {
-    size_t kind = ordered_len(path);
+    size_t kind = qry_ordered_len(path);
     if (kind == 0 || kind >= path.len)
         return 0;
     if (path.data[kind] == ID)
         return kind + 9 <= path.len ? kind + 9 : 0;
-    size_t name = ordered_len(base_bytes(path.data + kind + 1, path.len - kind - 1));
+    size_t name = qry_ordered_len(base_bytes(path.data + kind + 1, path.len - kind - 1));
     return path.data[kind] == NAME && name > 0 ? kind + 1 + name : 0;
 }
 

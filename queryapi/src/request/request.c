@@ -68,42 +68,6 @@ struct base_status qry_get_all(struct qry_request *request, uint64_t timestamp,
     return qry_memory_count(request, arena->bytes);
 }
 
-struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, uint8_t rows,
-                                 struct base_bytes start, struct base_bytes *key)
-{
-    uint8_t bounds[2] = { rows, (uint8_t)(rows + 1) };
-    struct txn_page page = { .more = true };
-    struct txn_scan scan = { .start = start.len ? start : base_bytes(bounds, 1),
-                             .end = base_bytes(bounds + 1, 1),
-                             .keys_only = true,
-                             .limit = 1 };
-    while (page.count == 0 && page.more) {
-        BASE_TRY(txn_scan(request->server->txn, request->database, read_at, &scan,
-                          request->deadline, request->arena, &page));
-        txn_scan_advance(&scan, &page);
-    }
-    *key = page.count > 0 ? page.rows[0].key : BASE_BYTES_EMPTY;
-    return BASE_STATUS_OK;
-}
-
-struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
-                                       struct base_buf *from, struct base_buf *name_space,
-                                       bool *found)
-{
-    struct base_bytes row;
-    BASE_TRY(qry_first_row(request, read_at, rows, base_buf_bytes(from), &row));
-    *found = row.len > 0;
-    if (!*found)
-        return BASE_STATUS_OK;
-    struct base_bytes key = base_bytes(row.data + 1, row.len - 1);
-    base_buf_clear(name_space);
-    if (!base_take_ordered(&key, name_space))
-        return base_status_make(BASE_DATA_LOSS, "a row has no namespace");
-    base_buf_clear(from);
-    BASE_ASSERT(base_prefix_end(base_bytes(row.data, row.len - key.len), from));
-    return BASE_STATUS_OK;
-}
-
 struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key)
 {
     struct base_buf out = { 0 };

@@ -208,16 +208,6 @@ struct txn_key qry_row_of_path(struct base_arena *arena, struct base_bytes name_
 struct txn_key qry_row_with_group(struct base_bytes row, struct base_bytes path);
 /* The size of a page of a long walk: `rows`, unless a test has set the fault point for a few. */
 size_t qry_page_rows(const struct qry_server *server, size_t rows);
-/* Finds the first row from `start` on among those of a space (rows.h), at `read_at` (0: now). *key
- * is in the request's arena; empty: there is none. */
-struct base_status qry_first_row(struct qry_request *request, uint64_t read_at, uint8_t rows,
-                                 struct base_bytes start,
-                                 struct base_bytes *key) CH_WAITS BASE_MUST_CHECK;
-/* Finds the next namespace that has rows of this kind (rows.h), in the order of names, at `read_at`
- * (0: now). *from is empty at the beginning; it is moved behind the namespace. */
-struct base_status qry_next_name_space(struct qry_request *request, uint64_t read_at, uint8_t rows,
-                                       struct base_buf *from, struct base_buf *name_space,
-                                       bool *found) CH_WAITS BASE_MUST_CHECK;
 /* Commits mutations as a client would. What is too much for one commit becomes several. Adds to
  * *done how many took effect, and had no conflict. */
 struct base_status qry_mutate(const struct qry_request *request, qry_mutation **mutations,

@@ -1,8 +1,6 @@
 /* export.c: ExportEntities. An export is one snapshot: everything is read at the time it began. It
  * goes through its parts, and through each part in the order of its rows. A resumable export
  * (resume.h) saves a checkpoint whenever a file is whole. Any other fails when its server stops. */
-#include <sys/param.h>
-
 #include "chassis/version.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
@@ -13,11 +11,7 @@
 #include "transfer/location.h"
 #include "worker.h"
 
-enum {
-    KEYS = 500,
-    VALUE_BYTES = 1 << 20,
-    BUCKET_EXPORTS = 4, /* of a server at once, since each has a file in memory; others wait */
-};
+enum { BUCKET_EXPORTS = 4 }; /* of a server at once, since each has a file in memory; others wait */
 
 struct exporting {
     struct qry_transfer *t;
@@ -82,91 +76,36 @@ static CH_WAITS struct base_status put_entity(struct exporting *e, struct base_b
                                          : qry_exporter_put(&e->exporter, entity, row);
 }
 
-/* ---- one namespace ---- */
-
-/* Puts the entities of a page in their order, which must be the same in every attempt. What has
- * come behind an unread one is read again, so fewer keys are asked for then. */
+/* Puts the entities of a page in their order, which must be the same in every attempt. */
 static CH_WAITS struct base_status export_page(void *self, struct qry_page *of)
 {
     struct exporting *e = self;
-    struct qry_request *request = &e->t->request;
     const struct qry_kind_page *page = of->items;
-    const struct txn_row *rows = page->scanned.rows;
-    size_t all = page->scanned.count, done = 0;
-    struct txn_value *values = BASE_NEW_ARRAY(&of->arena, struct txn_value, all - page->read);
     struct base_status status = BASE_STATUS_OK;
-    for (; done < page->read && !base_failed(status); done++)
-        status = put_entity(e, rows[done].key, &page->values[done]);
-    for (size_t most = KEYS; done < all && !base_failed(status);) {
-        struct base_arena arena = { 0 };
-        size_t count = MIN(most, all - done), i = 0;
-        uint64_t read_at;
-        status = qry_run_check(&e->t->run);
-        if (!base_failed(status))
-            status = txn_get_some(request->server->txn, request->database, e->t->checkpoint.read_at,
-                                  page->keys + done, count, VALUE_BYTES, request->deadline, &arena,
-                                  values, &read_at);
-        for (; i < count && !base_failed(status) && !values[i].unread; i++)
-            status = put_entity(e, rows[done + i].key, &values[i]);
-        done += i;
-        most = i == count ? 2 * count : MAX(i, 1);
-        base_arena_free(&arena);
-    }
+    for (size_t i = 0; i < page->scanned.count && !base_failed(status); i++)
+        status = put_entity(e, page->scanned.rows[i].key, &page->values[i]);
     e->put_failed = base_failed(status);
     return status;
 }
 
-static CH_WAITS struct base_status export_pair(struct exporting *e, struct base_bytes name_space,
+static CH_WAITS struct base_status export_part(void *self, const struct base_bytes *name_space,
                                                const struct base_bytes *kind)
 {
+    struct exporting *e = self;
     struct qry_transfer *t = e->t;
     struct base_buf from = { 0 };
     base_buf_set(&from, base_buf_bytes(&e->last_row)); /* an earlier attempt came so far */
     base_buf_put_u8(&from, 0);
-    struct qry_kind_walk walk = { .run = &t->run,
-                                  .database = t->request.database,
-                                  .name_space = name_space,
-                                  .kind = kind,
+    struct qry_kind_walk walk = { .name_space = name_space,
+                                  .kinds = kind,
+                                  .kind_count = kind != NULL,
                                   .from = base_buf_bytes(&from),
                                   .timestamp = t->checkpoint.read_at,
                                   .limit = qry_page_rows(t->request.server, QRY_KIND_PAGE_ROWS) };
-    struct base_status status =
-        qry_kind_walk(&walk, (struct qry_stage){ export_page, e }, QRY_READ_AHEAD);
+    struct base_status status = qry_kind_walk(&walk, &t->run, t->request.database,
+                                              (struct qry_stage){ export_page, e }, QRY_READ_AHEAD);
     base_buf_free(&from);
     return e->put_failed ? status : too_late(status);
-}
-
-/* ---- all namespaces ---- */
-
-static CH_WAITS struct base_status export_everywhere(struct exporting *e,
-                                                     const struct base_bytes *kind)
-{
-    struct base_buf from = { 0 }, name_space = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    bool found = true;
-    while (found && !base_failed(status)) {
-        status = qry_run_check(&e->t->run);
-        if (base_failed(status))
-            break;
-        struct qry_request looking = e->t->request;
-        looking.arena = &e->t->page;
-        base_arena_reset(&e->t->page);
-        status = too_late(qry_next_name_space(&looking, e->t->checkpoint.read_at, QRY_ROWS_ENTITY,
-                                              &from, &name_space, &found));
-        if (!base_failed(status) && found)
-            status = export_pair(e, base_buf_bytes(&name_space), kind);
-    }
-    base_buf_free(&from);
-    base_buf_free(&name_space);
-    return status;
-}
-
-/* ---- the whole ---- */
-
-static CH_WAITS struct base_status export_part(void *self, const struct base_bytes *name_space,
-                                               const struct base_bytes *kind)
-{
-    return name_space ? export_pair(self, *name_space, kind) : export_everywhere(self, kind);
 }
 
 static CH_WAITS struct base_status put_all(struct exporting *e)

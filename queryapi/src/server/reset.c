@@ -5,9 +5,9 @@
  * A reset visits only the databases that have got rows since this server's last one. The txservers
  * name them, so it does not matter which server or command has written. */
 #include "chassis/version.h"
-#include "entity/rows.h"
 #include "ledger/ledger.h"
 #include "lifecycle.h"
+#include "request/kind_walk.h"
 #include "txlayer/listing.h"
 #include "upkeep/bulk.h"
 #include "upkeep/upkeep.h"
@@ -29,12 +29,16 @@ static CH_WAITS struct base_status try_replace(struct qry_request *request)
 
 static CH_WAITS struct base_status empty(struct qry_request *request, bool *had_entities)
 {
-    struct base_bytes first;
+    struct qry_kind_walk walk = { .keys_only = true, .limit = 1 };
+    struct qry_kind_page first;
     struct base_status status;
     int tries = 0;
     request->scope.own = true; /* statistics go too */
-    BASE_TRY(qry_first_row(request, 0, QRY_ROWS_ENTITY, BASE_BYTES_EMPTY, &first));
-    if (first.len == 0)
+    do {
+        BASE_TRY(qry_kind_page_read(&walk, qry_database_of(request), &first));
+        walk.from = first.scanned.next;
+    } while (first.scanned.count == 0 && first.scanned.more);
+    if (first.scanned.count == 0)
         return BASE_STATUS_OK;
     *had_entities = true;
     if (ch_cell_level(request->server->env) < 4)

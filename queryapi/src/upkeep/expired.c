@@ -20,16 +20,14 @@ enum {
     SPLIT = 8,              /* parts of a commit that has met a contended entity */
 };
 
-const qry_time_to_live *qry_policy_from(const qry_settings *settings, struct base_bytes kind)
+/* NULL: the key's kind has none. */
+static const qry_time_to_live *policy_of(const qry_settings *settings, const qry_key *key)
 {
-    const qry_time_to_live *found = NULL;
-    for (size_t i = 0; i < settings->n_times_to_live; i++) {
-        const qry_time_to_live *policy = settings->times_to_live[i];
-        if (base_bytes_cmp(ch_bytes_of(policy->kind), kind) >= 0 &&
-            (!found || base_bytes_cmp(ch_bytes_of(policy->kind), ch_bytes_of(found->kind)) < 0))
-            found = policy;
-    }
-    return found;
+    struct base_bytes kind = ch_bytes_of(key->path[key->n_path - 1]->kind);
+    for (size_t i = 0; i < settings->n_times_to_live; i++)
+        if (base_bytes_eq(ch_bytes_of(settings->times_to_live[i]->kind), kind))
+            return settings->times_to_live[i];
+    return NULL;
 }
 
 struct base_status qry_expiry_judge(struct qry_expiry *x, struct base_status status)
@@ -39,8 +37,7 @@ struct base_status qry_expiry_judge(struct qry_expiry *x, struct base_status sta
     if (base_failed(x->skipped))
         base_status_free(&status);
     else
-        x->skipped = base_status_wrap(status, "entities of kind %.*s do not expire",
-                                      BASE_FMT(ch_bytes_of(x->policy->kind)));
+        x->skipped = base_status_wrap(status, "some entities do not expire");
     return BASE_STATUS_OK;
 }
 
@@ -65,35 +62,37 @@ static const qry_value *timestamp_of(const qry_entity *entity, struct base_bytes
 bool qry_expires_unindexed(const qry_settings *settings, const qry_key *key,
                            const qry_entity *entity, struct base_arena *arena)
 {
-    struct base_bytes kind = ch_bytes_of(key->path[key->n_path - 1]->kind);
-    const qry_time_to_live *policy = qry_policy_from(settings, kind);
+    const qry_time_to_live *policy = policy_of(settings, key);
     bool indexed;
-    return policy && base_bytes_eq(ch_bytes_of(policy->kind), kind) &&
-           timestamp_of(entity, ch_bytes_of(policy->property), arena, &indexed) && !indexed;
+    return policy && timestamp_of(entity, ch_bytes_of(policy->property), arena, &indexed) &&
+           !indexed;
 }
 
 /* Decides whether an entity has expired, and notes how long it has waited or when it will expire.
  * Its age is taken from `read_at`, because the timestamps of commits may be ahead of the clock. */
-static struct base_status examine(struct qry_expiry *x, const struct qry_stored *stored,
-                                  uint64_t read_at, bool *expired)
+static struct base_status examine(struct qry_expiry *x, const qry_key *key,
+                                  const struct qry_stored *stored, uint64_t read_at, bool *expired)
 {
     struct base_arena arena = { 0 };
+    const qry_time_to_live *policy = policy_of(x->definitions->settings, key);
     int64_t now = ch_expiry_us(x->round->request.server->env);
     qry_entity *entity;
     bool indexed;
     *expired = false;
-    if (!stored->found)
+    if (!stored->found || !policy)
         return BASE_STATUS_OK;
     struct base_status status = qry_stored_entity(stored, &arena, &entity);
     const qry_value *value =
-        base_failed(status)
-            ? NULL
-            : timestamp_of(entity, ch_bytes_of(x->policy->property), &arena, &indexed);
+        base_failed(status) ? NULL
+                            : timestamp_of(entity, ch_bytes_of(policy->property), &arena, &indexed);
     if (value) {
-        int64_t expiry = qry_time_us(value->timestamp_value) + x->policy->offset_s * 1000000;
+        int64_t expiry = qry_time_us(value->timestamp_value) + policy->offset_s * 1000000;
         int64_t waited = MIN(now - expiry, (int64_t)(read_at - stored->version));
         *expired = expiry <= now;
-        x->waited_us = MAX(x->waited_us, waited);
+        if (waited > x->waited_us) {
+            x->waited_us = waited;
+            x->latest = policy;
+        }
         if (!*expired && !indexed)
             x->next_us = MIN(x->next_us, expiry);
     }
@@ -166,9 +165,9 @@ static void delete_rest(void *arg)
     }
 }
 
-/* Reads some entities of the kind, and deletes those that have expired. Moves the paths that were
+/* Reads some entities, and deletes those that have expired. Moves the keys that were
  * not read to the front; *count is their number. */
-static CH_WAITS struct base_status expire_some(struct qry_expiry *x, struct base_bytes *paths,
+static CH_WAITS struct base_status expire_some(struct qry_expiry *x, struct txn_key *wanted,
                                                size_t *count, struct base_arena *arena)
 {
     struct qry_request request = x->round->request;
@@ -180,8 +179,7 @@ static CH_WAITS struct base_status expire_some(struct qry_expiry *x, struct base
     size_t unread = 0, expired = 0, size = BATCH, largest = 0;
     uint64_t at;
     keys[*count] = qry_version_key();
-    for (size_t i = 0; i < *count; i++)
-        keys[i] = qry_row_of_path(arena, base_buf_bytes(&x->name_space), paths[i]);
+    memcpy(keys, wanted, *count * sizeof(*keys));
     BASE_TRY(txn_get_some(request.server->txn, request.database, 0, keys, *count + 1, READ_BYTES,
                           request.deadline, arena, values, &at));
     x->stale |=
@@ -191,14 +189,14 @@ static CH_WAITS struct base_status expire_some(struct qry_expiry *x, struct base
         qry_mutation *deletion;
         bool is = false;
         if (values[i].unread) {
-            paths[unread++] = paths[i];
+            wanted[unread++] = keys[i];
             continue;
         }
         x->entity_bytes = (x->entity_bytes * 63 + values[i].value.len) / 64;
-        BASE_TRY(qry_deletion(base_buf_bytes(&x->name_space), paths[i], arena, &deletion));
+        BASE_TRY(qry_deletion(keys[i].key, arena, &deletion));
         struct base_status status = qry_stored_decode(&values[i], &stored);
         if (!base_failed(status))
-            status = examine(x, &stored, at, &is);
+            status = examine(x, deletion->delete_, &stored, at, &is);
         if (base_failed(status))
             BASE_TRY(qry_expiry_judge(
                 x, base_status_wrap(status, "entity %s", qry_key_show(arena, deletion->delete_))));
@@ -225,7 +223,7 @@ static CH_WAITS struct base_status expire_some(struct qry_expiry *x, struct base
 
 struct batch {
     struct qry_expiry *x;
-    struct base_bytes *paths;
+    struct txn_key *keys;
     size_t count; /* that are still to be read */
     struct base_status status;
 };
@@ -239,14 +237,14 @@ static void expire_batch(void *arg)
     struct qry_expiry *x = batch->x;
     do {
         struct base_arena arena = { 0 };
-        batch->status = expire_some(x, batch->paths, &batch->count, &arena);
+        batch->status = expire_some(x, batch->keys, &batch->count, &arena);
         base_arena_free(&arena);
     } while (!base_failed(batch->status) && batch->count > 0 && !x->stale &&
              (x->deleted == 0 || ch_now(x->round->request.server->env) < x->round->until));
 }
 
-struct base_status qry_expire_paths(struct qry_expiry *x, struct base_bytes *paths, size_t count,
-                                    size_t *read)
+struct base_status qry_expire_keys(struct qry_expiry *x, struct txn_key *keys, size_t count,
+                                   size_t *read)
 {
     size_t n = (count + BATCH - 1) / BATCH;
     struct batch *batches = BASE_NEW_ARRAY(&x->round->page, struct batch, n + 1);
@@ -254,7 +252,7 @@ struct base_status qry_expire_paths(struct qry_expiry *x, struct base_bytes *pat
     x->deleted = 0;
     x->waited_us = 0;
     for (size_t i = 0; i < n; i++)
-        batches[i] = (struct batch){ x, paths + i * BATCH, MIN(BATCH, count - i * BATCH) };
+        batches[i] = (struct batch){ x, keys + i * BATCH, MIN(BATCH, count - i * BATCH) };
     ch_gather_each("expiry", expire_batch, batches, n, sizeof(*batches));
     *read = count;
     for (size_t i = 0; i < n; i++) {

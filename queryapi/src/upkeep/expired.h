@@ -10,6 +10,7 @@ typedef Strata__Queryapi__V1__Settings__TimeToLive qry_time_to_live;
 struct qry_expiry {
     struct qry_round *round;
     const struct qry_definitions *definitions;
+    struct base_arena arena;
     bool stale;                 /* the definitions have changed: the next round reads them */
     struct base_status skipped; /* the first error that did not end the round */
     /* The pass through the indexes, or the walk: */
@@ -21,20 +22,15 @@ struct qry_expiry {
     size_t deleted;
     size_t entity_bytes; /* a moving average */
     int64_t waited_us; /* the longest time since one of its entities both existed and had expired */
-    /* The kind at hand: */
-    const qry_time_to_live *policy; /* NULL: there is no other */
-    struct base_buf name_space;
-    struct base_buf at, end; /* its rows, from here on */
+    const qry_time_to_live *latest; /* the policy of that entity */
 };
 
-/* Of the kinds with a time to live: this one, or the next in order. NULL: there is none. */
-const qry_time_to_live *qry_policy_from(const qry_settings *settings, struct base_bytes kind);
 /* A failure in one kind or entity does not keep the others from their turn, unless it is not about
  * that one. */
 struct base_status qry_expiry_judge(struct qry_expiry *x,
                                     struct base_status status) BASE_MUST_CHECK;
 /* Deletes those of a page's entities that have expired. *read: how many it has come to. */
-struct base_status qry_expire_paths(struct qry_expiry *x, struct base_bytes *paths, size_t count,
-                                    size_t *read) CH_WAITS BASE_MUST_CHECK;
+struct base_status qry_expire_keys(struct qry_expiry *x, struct txn_key *keys, size_t count,
+                                   size_t *read) CH_WAITS BASE_MUST_CHECK;
 
 #endif

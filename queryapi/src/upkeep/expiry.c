@@ -5,7 +5,8 @@
  * 2. An entity is deleted by an ordinary commit, on the condition that it still is as it was read.
  *    So one whose timestamp has just been moved stays.
  * 3. A round first goes through the property's built-in index, up to now. Entities that exclude the
- *    property from indexes are found by a walk over all entities of the kind (struct walk).
+ *    property from indexes are found by a walk over all entities of the kind (struct walk). Both are
+ *    skip scans, so a page may cover many namespaces and kinds.
  * 4. The pass through the indexes may take several rounds too. The round's place says where it goes
  *    on: the time up to which it reads (8 bytes), a row of the kind (ordered), and the index row.
  * 5. A damaged entity or kind is skipped, and the round ends with its error. An entity that
@@ -18,12 +19,13 @@
  * 8. The txlayer queues bulk commits, so enough loaders would outrun any pace. At the greatest
  *    haste the deletions go in commits that are small enough to pass that queue. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "chassis/clock.h"
 #include "chassis/version.h"
-#include "entity/rows.h"
 #include "expired.h"
+#include "request/skip_scan.h"
 #include "request/stall.h"
 
 enum {
@@ -38,53 +40,6 @@ enum {
     WALK_ROUNDS = 12, /* between two walks, at least */
     WALK_ROUNDS_MAX = 288,
 };
-
-/* ---- the kinds that expire ---- */
-
-/* Moves to the first kind at or after x->at that has entities and a time to live. `known`:
- * x->at was an entity's row, which spares a scan over those that were deleted since. */
-static CH_WAITS struct base_status find_kind(struct qry_expiry *x, bool known)
-{
-    struct base_buf kind = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    x->policy = NULL;
-    for (; !base_failed(status) && !x->policy; known = false) {
-        struct base_bytes key = base_bytes_dup(&x->round->page, base_buf_bytes(&x->at)), rest;
-        if (!known)
-            status =
-                qry_first_row(&x->round->request, 0, QRY_ROWS_KIND, base_buf_bytes(&x->at), &key);
-        if (base_failed(status) || key.len == 0)
-            break;
-        rest = base_bytes(key.data + 1, key.len - 1);
-        base_buf_clear(&x->name_space);
-        base_buf_clear(&kind);
-        if (!base_take_ordered(&rest, &x->name_space) || !base_take_ordered(&rest, &kind)) {
-            status = base_status_make(BASE_DATA_LOSS, "a kind's row is damaged");
-            break;
-        }
-        const qry_time_to_live *next =
-            qry_policy_from(x->definitions->settings, base_buf_bytes(&kind));
-        base_buf_clear(&x->at);
-        base_buf_clear(&x->end);
-        if (!next) { /* go on in the next namespace */
-            qry_put_space(&x->end, QRY_ROWS_KIND, base_buf_bytes(&x->name_space));
-            BASE_ASSERT(base_prefix_end(base_buf_bytes(&x->end), &x->at));
-        } else if (base_bytes_eq(ch_bytes_of(next->kind), base_buf_bytes(&kind))) {
-            x->policy = next;
-            base_buf_put_bytes(&x->at, key);
-            BASE_ASSERT(base_prefix_end(base_bytes(key.data, key.len - rest.len), &x->end));
-        } else {
-            qry_put_kind_prefix(&x->at, base_buf_bytes(&x->name_space), ch_bytes_of(next->kind));
-        }
-    }
-    base_buf_free(&kind);
-    return status;
-}
-
-static void leave_kind(struct qry_expiry *x)
-{
-    base_buf_set(&x->at, base_buf_bytes(&x->end));
-}
 
 /* ---- the pace ---- */
 
@@ -115,75 +70,11 @@ static void pace(struct qry_expiry *x, size_t rows, uint64_t read_at)
     base_buf_printf(
         &round->backlog,
         "expired entities of kind %.*s in %s have waited %" PRId64 " min for their deletion",
-        BASE_FMT(ch_bytes_of(x->policy->kind)),
+        BASE_FMT(ch_bytes_of(x->latest->kind)),
         qry_database_resource(&round->page, round->request.database), behind_us / 1000000 / 60);
 }
 
 /* ---- the two ways to find them ---- */
-
-/* Reads as many rows as the haste and the memory allow, which may take several of the txlayer's
- * pages. Tombstones thus cause no rests. */
-static CH_WAITS struct base_status scan_page(struct qry_expiry *x, struct base_bytes start,
-                                             struct base_bytes end, struct txn_page *page)
-{
-    struct qry_round *round = x->round;
-    struct qry_request *request = &round->request;
-    size_t memory = request->server->commit_bytes_max;
-    size_t fit = memory / (DELETION_BYTES + COPIES * x->entity_bytes);
-    size_t most = MIN((size_t)PAGE << round->haste, MAX(fit, PAGE)), count = 0;
-    struct txn_row *rows = BASE_NEW_ARRAY(request->arena, struct txn_row, most);
-    struct txn_scan scan = { start, end, .keys_only = true, .bulk = true };
-    do {
-        scan.limit = most - count;
-        BASE_TRY(txn_scan(request->server->txn, request->database, 0, &scan, request->deadline,
-                          request->arena, page));
-        for (size_t i = 0; i < page->count; i++)
-            rows[count++] = page->rows[i];
-        txn_scan_advance(&scan, page);
-    } while (page->more && count < most && request->arena->bytes < memory / 8 &&
-             ch_now(request->server->env) < round->until);
-    page->rows = rows;
-    page->count = count;
-    return BASE_STATUS_OK;
-}
-
-/* One page of rows from `at` on, of an index of the property (or of the kind's entities, then
- * without a value in front of the path). Moves `at` if the page is done. *more: there is more. */
-static CH_WAITS struct base_status expire_page(struct qry_expiry *x, struct base_buf *at,
-                                               struct base_bytes end, size_t prefix_len,
-                                               bool has_value, bool *more)
-{
-    struct qry_request *request = &x->round->request;
-    struct txn_page page;
-    struct base_buf value = { 0 };
-    *more = true;
-    struct base_status status = scan_page(x, base_buf_bytes(at), end, &page);
-    if (base_failed(status))
-        return status;
-    struct base_bytes *paths = BASE_NEW_ARRAY(request->arena, struct base_bytes, page.count + 1);
-    size_t count = page.count, read = 0;
-    for (size_t i = 0; i < count && !base_failed(status); i++) {
-        struct base_bytes key = page.rows[i].key;
-        paths[i] = base_bytes(key.data + prefix_len, key.len - prefix_len);
-        if (has_value && !qry_take_value(&paths[i], false, &value))
-            status = QRY_DAMAGED;
-    }
-    base_buf_free(&value);
-    x->urgent = x->round->haste == HASTE_MAX;
-    if (!base_failed(status))
-        status = qry_expire_paths(x, paths, count, &read);
-    if (base_failed(status) || x->stale)
-        return status;
-    if (read > 0)
-        pace(x, read, page.read_at);
-    if (read < count)
-        return status;
-    *more = page.more;
-    base_buf_clear(at);
-    if (page.more)
-        base_buf_put_bytes(at, page.next);
-    return status;
-}
 
 static void put_time(struct base_buf *out, int64_t us)
 {
@@ -193,73 +84,133 @@ static void put_time(struct base_buf *out, int64_t us)
     qry_put_value(out, &value);
 }
 
-/* Those of the kind whose property is indexed, and that had expired at `until_us`. It goes on from
- * `at` if that is a row of this index, and leaves it empty when it is done. */
-static CH_WAITS struct base_status expire_indexed(struct qry_expiry *x, int64_t until_us,
-                                                  struct base_buf *at)
+/* A time in the built-in index of a policy's property. */
+static struct base_bytes index_bound(const qry_time_to_live *policy, int64_t us,
+                                     struct base_arena *arena)
+{
+    struct base_buf out = { 0 };
+    base_buf_put_ordered(&out, ch_bytes_of(policy->kind));
+    base_buf_put_ordered(&out, ch_bytes_of(policy->property));
+    put_time(&out, us);
+    return base_buf_keep(arena, &out);
+}
+
+/* A scan of the kinds that have a policy, or of their index rows that had expired at `until_us`. */
+static struct qry_skip_scan scan_of(struct qry_expiry *x, enum qry_row_space space,
+                                    int64_t until_us)
 {
     static const int64_t first_us = -62135596800LL * 1000000; /* year 1 */
-    struct base_buf end = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    qry_put_property_prefix(&end, base_buf_bytes(&x->name_space), ch_bytes_of(x->policy->kind),
-                            ch_bytes_of(x->policy->property));
-    size_t prefix_len = end.len;
-    if (!base_bytes_starts_with(base_buf_bytes(at), base_buf_bytes(&end))) {
-        base_buf_set(at, base_buf_bytes(&end));
-        put_time(at, first_us);
+    const qry_settings *settings = x->definitions->settings;
+    struct qry_span *spans = BASE_NEW_ARRAY(&x->arena, struct qry_span, settings->n_times_to_live);
+    for (size_t i = 0; i < settings->n_times_to_live; i++) {
+        const qry_time_to_live *policy = settings->times_to_live[i];
+        int64_t end_us = until_us - policy->offset_s * 1000000 + 1;
+        spans[i] = space == QRY_ROWS_KIND
+                       ? qry_span_of_kind(&x->arena, ch_bytes_of(policy->kind))
+                       : (struct qry_span){ index_bound(policy, first_us, &x->arena),
+                                            index_bound(policy, end_us, &x->arena) };
     }
-    put_time(&end, until_us - x->policy->offset_s * 1000000 + 1);
-    bool more = base_bytes_cmp(base_buf_bytes(at), base_buf_bytes(&end)) < 0;
-    for (bool goes = more; goes;) { /* one page even if finding the kind took the round's time */
-        status = expire_page(x, at, base_buf_bytes(&end), prefix_len, true, &more);
-        goes = more && !base_failed(status) && !x->stale && qry_round_rest(x->round);
+    qsort(spans, settings->n_times_to_live, sizeof(*spans), base_bytes_order); /* by start */
+    return (struct qry_skip_scan){ space, .spans = spans, .span_count = settings->n_times_to_live };
+}
+
+/* *read: of the page's rows. */
+static CH_WAITS struct base_status expire_rows(struct qry_expiry *x, const struct txn_page *page,
+                                               size_t *read)
+{
+    struct txn_key *keys = BASE_NEW_ARRAY(&x->round->page, struct txn_key, page->count);
+    size_t count = 0;
+    for (size_t i = 0; i < page->count; i++) {
+        struct base_status status =
+            qry_entity_of_row(page->rows[i].key, &x->round->page, &keys[count]);
+        count += !base_failed(status);
+        BASE_TRY(qry_expiry_judge(x, status));
     }
-    if (!more || (base_failed(status) && !qry_is_transient(&status)))
-        base_buf_clear(at);
-    base_buf_free(&end);
-    return qry_expiry_judge(x, status);
+    x->urgent = x->round->haste == HASTE_MAX;
+    BASE_TRY(qry_expire_keys(x, keys, count, read));
+    if (*read > 0 && !x->stale)
+        pace(x, *read, page->read_at);
+    *read += page->count - count;
+    return BASE_STATUS_OK;
+}
+
+/* Takes as many rows as the haste and the memory allow. The scan stays before them unless they are
+ * done. *more: it has not ended. */
+static CH_WAITS struct base_status expire_page(struct qry_expiry *x, struct qry_skip_scan *scan,
+                                               bool *more)
+{
+    struct qry_request *request = &x->round->request;
+    size_t fit = request->server->commit_bytes_max / (DELETION_BYTES + COPIES * x->entity_bytes);
+    size_t most = MIN((size_t)PAGE << x->round->haste, MAX(fit, PAGE)), read = 0;
+    struct txn_page page;
+    *more = true;
+    struct base_status status = qry_skip_scan_page(scan, qry_database_of(request), 0, most, &page);
+    if (!base_failed(status))
+        status = expire_rows(x, &page, &read);
+    if (!base_failed(status) && !x->stale && read == page.count)
+        *more = page.more;
+    else if (page.count > 0)
+        base_buf_set(&scan->at, page.rows[0].key);
+    if (!base_failed(status))
+        return status;
+    BASE_TRY(qry_expiry_judge(x, status));
+    base_buf_set(&scan->at, qry_skip_scan_span_end(scan, request->arena));
+    *more = scan->at.len > 0;
+    return BASE_STATUS_OK;
+}
+
+/* Moves the scan to the round's place. False: there is none. */
+static bool place_take(struct base_bytes place, uint64_t *until_us, struct base_buf *at)
+{
+    if (!base_take_be64(&place, until_us) || !base_take_ordered(&place, at) || at->len == 0)
+        return false;
+    at->data[0] = QRY_ROWS_PROPERTY;
+    if (place.len > 0)
+        base_buf_set(at, place);
+    return true;
+}
+
+/* Between two namespaces there is no kind, and so no index row. */
+static void place_put(struct base_buf *place, uint64_t until_us, struct base_buf *at)
+{
+    size_t head = 1 + qry_ordered_len(base_bytes(at->data + 1, at->len - 1));
+    size_t kind = qry_ordered_len(base_bytes(at->data + head, at->len - head));
+    base_buf_put_be64(place, until_us);
+    at->data[0] = QRY_ROWS_KIND;
+    base_buf_put_ordered(place, base_bytes(at->data, kind ? head + kind : at->len));
+    at->data[0] = QRY_ROWS_PROPERTY;
+    if (kind)
+        base_buf_put_bytes(place, base_buf_bytes(at));
 }
 
 /* Takes the pass through the indexes further. Its time is fixed, so that a kind whose entities
  * expire faster than they are deleted does not keep the others waiting for ever. */
-static CH_WAITS struct base_status expire_all_indexed(struct qry_expiry *x)
+static CH_WAITS struct base_status expire_indexed(struct qry_expiry *x)
 {
     struct qry_round *round = x->round;
-    struct base_bytes place = base_buf_bytes(&round->place);
     uint64_t until_us, now = (uint64_t)ch_expiry_us(round->request.server->env);
-    struct base_buf row = { 0 };
-    struct base_status status = BASE_STATUS_OK;
-    bool done;
-    if (base_take_be64(&place, &until_us) && until_us <= now && base_take_ordered(&place, &x->at)) {
-        base_buf_set(&row, place);
-    } else {
+    struct base_buf at = { 0 };
+    struct base_status status;
+    bool more;
+    if (!place_take(base_buf_bytes(&round->place), &until_us, &at) || until_us > now) {
         until_us = now;
-        base_buf_set(&x->at, BASE_BYTES_LIT("K"));
+        base_buf_clear(&at);
     }
+    struct qry_skip_scan scan = scan_of(x, QRY_ROWS_PROPERTY, (int64_t)until_us);
+    scan.at = at;
     x->began_us = (int64_t)until_us;
     x->period_us = round->every / CH_US;
     round->began -= MIN(now - until_us, round->began);
-    do {
-        status = find_kind(x, row.len > 0);
-        done = !base_failed(status) && !x->policy;
-        if (!x->policy) {
-            base_buf_clear(&row); /* its policy is gone */
-            break;
-        }
-        status = expire_indexed(x, (int64_t)until_us, &row);
-        if (row.len == 0)
-            leave_kind(x);
-    } while (!base_failed(status) && !x->stale && qry_round_rest(round));
+    do
+        status = expire_page(x, &scan, &more);
+    while (!base_failed(status) && !x->stale && qry_round_rest(round) && more);
     /* After a pass that was late and took a whole period, the next one is late already. */
     int64_t took_us = ch_expiry_us(round->request.server->env) - x->began_us;
-    round->unfinished = !done || (round->haste > 0 && took_us >= x->period_us);
+    round->unfinished = more || (round->haste > 0 && took_us >= x->period_us);
     base_buf_clear(&round->place);
-    if (!done && (!base_failed(status) || qry_is_transient(&status))) {
-        base_buf_put_be64(&round->place, until_us);
-        base_buf_put_ordered(&round->place, base_buf_bytes(&x->at));
-        base_buf_put_bytes(&round->place, base_buf_bytes(&row));
-    }
-    base_buf_free(&row);
+    if (more && (!base_failed(status) || qry_is_transient(&status)))
+        place_put(&round->place, until_us, &scan.at);
+    base_buf_free(&scan.at);
     return status;
 }
 
@@ -334,27 +285,19 @@ static CH_WAITS struct base_status walk(struct qry_expiry *x)
     /* However long the indexes took, the walk gets some time, and a whole turn for a backlog. */
     ch_time turn_end = ch_in(env, TURN_S * CH_S);
     round->until = MAX(round->until, ch_in(env, TURN_S * CH_S / 8));
-    base_buf_set(&x->at, w.row);
+    struct qry_skip_scan scan = scan_of(x, QRY_ROWS_KIND, 0);
+    bool more;
+    base_buf_set(&scan.at, w.row);
     do {
-        bool more;
-        status = find_kind(x, false);
-        if (base_failed(status) || !x->policy)
-            break;
-        struct base_buf prefix = { 0 };
-        qry_put_kind_prefix(&prefix, base_buf_bytes(&x->name_space), ch_bytes_of(x->policy->kind));
-        status = expire_page(x, &x->at, base_buf_bytes(&x->end), prefix.len, false, &more);
+        status = expire_page(x, &scan, &more);
         if (round->haste > 0)
             round->until = MAX(round->until, turn_end);
-        bool leave = base_failed(status) || !more;
-        status = qry_expiry_judge(x, status);
-        base_buf_free(&prefix);
-        if (!base_failed(status) && leave)
-            leave_kind(x);
-    } while (!base_failed(status) && !x->stale && qry_round_rest(round));
+    } while (more && !base_failed(status) && !x->stale && qry_round_rest(round));
     w.next_us = base_failed(status) || base_failed(x->skipped) ? 0 : (uint64_t)x->next_us;
-    w.row = x->policy || qry_is_transient(&status) ? base_buf_bytes(&x->at) : BASE_BYTES_EMPTY;
+    w.row = more ? base_buf_bytes(&scan.at) : BASE_BYTES_EMPTY;
     round->unfinished |= w.row.len > 0;
     walk_store(round, &w);
+    base_buf_free(&scan.at);
     return status;
 }
 
@@ -373,12 +316,10 @@ struct base_status qry_expire(struct qry_round *round)
     round->over = definitions->settings->n_times_to_live == 0;
     struct base_status status = BASE_STATUS_OK;
     if (!round->over)
-        status = expire_all_indexed(&x);
+        status = expire_indexed(&x);
     if (!round->over && !base_failed(status) && !x.stale)
         status = walk(&x);
-    base_buf_free(&x.name_space);
-    base_buf_free(&x.at);
-    base_buf_free(&x.end);
+    base_arena_free(&x.arena);
     qry_definitions_drop(definitions);
     if (!base_failed(status))
         return x.skipped;

@@ -181,14 +181,17 @@ bool qry_has_passed(struct ch_env *env, uint64_t since_us, ch_time period)
            (uint64_t)ch_wall_us(env) >= since_us + (uint64_t)(period / CH_US);
 }
 
-struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
-                                struct base_arena *arena, qry_mutation **mutation)
+struct base_status qry_deletion(struct base_bytes row, struct base_arena *arena,
+                                qry_mutation **mutation)
 {
     qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
-    partition->namespace_id = ch_data_of(name_space);
+    struct base_bytes path = base_bytes(row.data + 1, row.len - 1);
+    struct base_buf name_space = { 0 };
+    bool good = base_take_ordered(&path, &name_space);
+    partition->namespace_id = ch_data_of(base_buf_keep(arena, &name_space));
     *mutation = DS_NEW(arena, Mutation, mutation);
     (*mutation)->operation_case = MUTATION(DELETE);
-    return qry_take_path(path, partition, arena, &(*mutation)->delete_)
+    return good && qry_take_path(path, partition, arena, &(*mutation)->delete_)
                ? BASE_STATUS_OK
                : base_status_make(BASE_DATA_LOSS, "a row has no path");
 }

@@ -52,9 +52,9 @@ struct qry_round {
 bool qry_round_rest(struct qry_round *round) CH_WAITS;
 /* Whether `period` has passed since a stored time, or that time is from a clock that was ahead. */
 bool qry_has_passed(struct ch_env *env, uint64_t since_us, ch_time period);
-/* A mutation that deletes the entity at an encoded path, in `arena`. */
-struct base_status qry_deletion(struct base_bytes name_space, struct base_bytes path,
-                                struct base_arena *arena, qry_mutation **mutation) BASE_MUST_CHECK;
+/* A mutation that deletes the entity of a row, in `arena`. */
+struct base_status qry_deletion(struct base_bytes row, struct base_arena *arena,
+                                qry_mutation **mutation) BASE_MUST_CHECK;
 
 /* Records that entities of the request's database expire. To be called before the settings say
  * so. */
