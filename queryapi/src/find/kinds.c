@@ -4,14 +4,16 @@
  *   __kind__         key __kind__/KIND
  *   __property__     key __kind__/KIND/__property__/PROPERTY, and the types of its values
  *
- * Names that begin with "__" are the service's own and are left out. So is a namespace that has
- * only such kinds, because the service keeps statistics there. */
+ * Kinds and properties that begin with "__" are left out. So is a namespace that has only
+ * statistics. */
 #include "kinds.h"
 
-#include "entity/rows.h"
-#include "output.h"
+#include <sys/param.h>
 
-enum { DEFAULT_NAMESPACE_ID = 1, NAMES_MAX = 2 };
+#include "output.h"
+#include "request/skip_scan.h"
+
+enum { DEFAULT_NAMESPACE_ID = 1, NAMES_MAX = 2, PAGE_ROWS = 4000 };
 
 static const struct about {
     const char *kind;
@@ -19,7 +21,7 @@ static const struct about {
     bool in_namespace;       /* the rows' first name is the query's own namespace */
     size_t names;            /* that make an answer */
 } abouts[] = {
-    { "__namespace__", QRY_ROWS_ENTITY, false, 1 },
+    { "__namespace__", QRY_ROWS_KIND, false, 1 },
     { "__kind__", QRY_ROWS_KIND, true, 1 },
     { "__property__", QRY_ROWS_PROPERTY, true, 2 },
 };
@@ -34,7 +36,12 @@ struct listing {
     bool own; /* the row at hand is of an entity of the service's */
     struct qry_cursor start, end;
     qry_batch *batch;
-    size_t bytes; /* of its results, about */
+    size_t bytes;  /* of its results, about */
+    size_t wanted; /* further names, about */
+    /* The rows that were read last, of which yield.rows are passed: */
+    struct base_arena page_arena;
+    struct txn_page page;
+    struct qry_yield yield;
 };
 
 static const struct about *about_of(struct base_bytes kind)
@@ -52,29 +59,49 @@ bool qry_is_about_kinds(struct base_bytes kind)
 
 /* ---- jumping ---- */
 
-/* The first row at or after `from` with the prefix. */
+/* Reads the next rows from `from` on. A transaction reads no more than it must, because it would
+ * conflict with their writers. */
+static CH_WAITS struct base_status read_page(struct listing *l, struct base_bytes from)
+{
+    struct base_arena arena = { 0 };
+    size_t for_wanted = l->wanted * (l->yield.rows + 1) / (l->yield.seeks + 1);
+    size_t limit = MIN(qry_yield_limit(l->yield, 0), MIN(for_wanted + 1, PAGE_ROWS));
+    struct txn_scan scan = { base_bytes_cmp(from, l->page.next) > 0 ? from : l->page.next,
+                             qry_prefix_end(&arena, base_buf_bytes(&l->prefix)), .keys_only = true,
+                             .limit = l->read->in_transaction ? 1 : limit };
+    struct base_status status = BASE_STATUS_OK;
+    l->page = (struct txn_page){ 0 };
+    l->yield = (struct qry_yield){ 0 };
+    if (base_bytes_cmp(scan.start, scan.end) < 0)
+        status = qry_read_scan(l->request, l->read, &scan, &arena, &l->page);
+    base_arena_free(&l->page_arena);
+    l->page_arena = arena;
+    return status;
+}
+
+/* The first row at or after `from`, if it has the prefix. It lasts until the next call, whose
+ * `from` must not want an earlier row. */
 static CH_WAITS struct base_status seek(struct listing *l, struct base_bytes from,
                                         struct base_bytes prefix, struct base_bytes *key,
                                         bool *found)
 {
-    struct base_arena *arena = l->request->arena;
-    struct txn_page page = { .more = true };
-    struct txn_scan scan = {
-        .start = from, .end = qry_prefix_end(arena, prefix), .keys_only = true, .limit = 1
-    };
-    *found = false;
-    while (page.more && page.count == 0 && base_bytes_cmp(scan.start, scan.end) < 0) {
-        BASE_TRY(qry_read_scan(l->request, l->read, &scan, arena, &page));
-        txn_scan_advance(&scan, &page);
+    for (*found = false;;) {
+        for (; l->yield.rows < l->page.count; l->yield.rows++) {
+            *key = l->page.rows[l->yield.rows].key;
+            if (base_bytes_cmp(*key, from) < 0)
+                continue;
+            *found = base_bytes_starts_with(*key, prefix);
+            l->yield.seeks += *found;
+            return BASE_STATUS_OK;
+        }
+        if (!l->page.more)
+            return BASE_STATUS_OK;
+        BASE_TRY(read_page(l, from));
     }
-    *found = page.count > 0;
-    if (*found)
-        *key = page.rows[0].key;
-    return BASE_STATUS_OK;
 }
 
-/* Takes the names off a row's key, and moves `from` behind all rows that have them, or behind the
- * service's own entities in a namespace. */
+/* Takes the names off a row's key, and moves `from` behind all rows that have them, or behind a
+ * kind of statistics in a namespace. */
 static bool take_names(struct listing *l, struct base_bytes key)
 {
     struct base_bytes rest = base_bytes(key.data + l->prefix.len, key.len - l->prefix.len);
@@ -87,9 +114,10 @@ static bool take_names(struct listing *l, struct base_bytes key)
     }
     base_buf_free(&name);
     base_buf_clear(&l->from);
-    l->own =
-        l->about->rows == QRY_ROWS_ENTITY && base_bytes_starts_with(rest, BASE_BYTES_LIT("__"));
-    rest.len -= l->own ? 2 : 0;
+    struct base_bytes kind = base_bytes(rest.data, qry_ordered_len(rest));
+    l->own = !l->about->in_namespace && base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")) &&
+             memcmp(kind.data + kind.len - 4, "__", 2) == 0;
+    rest.len -= l->own ? kind.len : 0;
     return good && base_prefix_end(base_bytes(key.data, key.len - rest.len), &l->from);
 }
 
@@ -205,7 +233,7 @@ static CH_WAITS struct base_status add_answer(struct listing *l, qry_key *key,
 
 static bool is_hidden(const struct listing *l)
 {
-    for (size_t i = 0; i < l->about->names; i++)
+    for (size_t i = 0; l->about->in_namespace && i < l->about->names; i++)
         if (base_bytes_starts_with(l->names[i], BASE_BYTES_LIT("__")))
             return true;
     return l->own;
@@ -225,17 +253,25 @@ static bool is_wanted(const struct listing *l, struct base_bytes path, bool *bey
            (!range || qry_range_has(range, path)) && qry_cursor_compare(&here, &l->start) > 0;
 }
 
-/* Begins at the names in a key, which may be an ancestor's. */
+/* Leaves out the names before those in a key, which may be an ancestor's or any other. */
 static void begin_at(struct listing *l, struct base_bytes path)
 {
+    struct base_buf from = { 0 };
     qry_key *key;
     if (path.len == 0 || !qry_take_path(path, l->query->partition, l->request->arena, &key))
         return;
-    base_buf_set(&l->from, base_buf_bytes(&l->prefix));
-    for (size_t i = 0; i < key->n_path && i < l->about->names; i++)
-        base_buf_put_ordered(&l->from, key->path[i]->id_type_case == ELEMENT(NAME)
-                                           ? ch_bytes_of(key->path[i]->name)
-                                           : BASE_BYTES_EMPTY);
+    base_buf_set(&from, base_buf_bytes(&l->prefix));
+    for (size_t i = 0; i < key->n_path && i < l->about->names; i++) {
+        const qry_path_element *element = key->path[i];
+        const char *kind = i + 1 < l->about->names ? "__kind__" : l->about->kind;
+        if (element->id_type_case != ELEMENT(NAME) ||
+            !base_bytes_eq_str(ch_bytes_of(element->kind), kind))
+            break;
+        base_buf_put_ordered(&from, ch_bytes_of(element->name));
+    }
+    if (base_bytes_cmp(base_buf_bytes(&from), base_buf_bytes(&l->from)) > 0)
+        base_buf_set(&l->from, base_buf_bytes(&from));
+    base_buf_free(&from);
 }
 
 static CH_WAITS struct base_status list(struct listing *l)
@@ -250,6 +286,8 @@ static CH_WAITS struct base_status list(struct listing *l)
     while (!base_failed(status) && l->batch->n_entity_results < most &&
            l->bytes < QRY_BATCH_BYTES) {
         struct base_bytes key;
+        l->wanted =
+            most - l->batch->n_entity_results + (size_t)(q->offset - l->batch->skipped_results);
         status = seek(l, base_buf_bytes(&l->from), base_buf_bytes(&l->prefix), &key, &found);
         if (base_failed(status) || !found)
             break;
@@ -296,7 +334,8 @@ struct base_status qry_run_kinds(struct qry_request *request, struct qry_read *r
                          .read = read,
                          .query = query,
                          .about = about_of(query->kind),
-                         .batch = batch };
+                         .batch = batch,
+                         .page.more = true };
     struct qry_cursor begin = { 0 };
     BASE_TRY(check(query));
     if (query->start_cursor.len > 0)
@@ -308,8 +347,11 @@ struct base_status qry_run_kinds(struct qry_request *request, struct qry_read *r
     else
         base_buf_put_u8(&l.prefix, (uint8_t)l.about->rows);
     base_buf_put_bytes(&l.from, base_buf_bytes(&l.prefix));
-    const struct base_bytes ancestor = query->conjunctions[0].ancestor;
-    begin_at(&l, base_bytes_cmp(l.start.rank, ancestor) > 0 ? l.start.rank : ancestor);
+    const struct qry_range *range = qry_range_of(query->conjunctions, BASE_BYTES_LIT("__key__"));
+    begin_at(&l, query->conjunctions->ancestor);
+    begin_at(&l, l.start.rank);
+    if (range && range->lower.set)
+        begin_at(&l, range->lower.value);
     struct base_status status = list(&l);
     batch->end_cursor = batch->n_entity_results > 0
                             ? batch->entity_results[batch->n_entity_results - 1]->cursor
@@ -317,5 +359,6 @@ struct base_status qry_run_kinds(struct qry_request *request, struct qry_read *r
                                                       : qry_cursor_issue(request, query, &begin);
     base_buf_free(&l.prefix);
     base_buf_free(&l.from);
+    base_arena_free(&l.page_arena);
     return status;
 }
