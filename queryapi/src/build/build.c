@@ -114,8 +114,8 @@ static struct base_status add_entries(const struct walk *walk, struct batch *bat
         bool users = qry_users_are_indexed(batch->request.server, all);
         status = walk->index == QRY_USERS_INDEX
                      ? qry_entries_of_users(entity, all->indexes, all->count, arena, &entries)
-                     : qry_entries_of_index(entity, users, all->indexes, all->count, walk->index,
-                                            arena, &entries);
+                     : qry_entries_of_index(entity, users, all->indexes, all->count, &walk->index,
+                                            1, arena, &entries);
     }
     batch->blamed = base_failed(status);
     if (base_failed(status))

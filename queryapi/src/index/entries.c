@@ -9,6 +9,7 @@
 #include "entries.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "queryapi/check.h"
 #include "entity/rows.h"
@@ -27,8 +28,9 @@ struct maker {
     struct base_buf scratch;
     size_t counted; /* items and entries, before they are made */
     size_t composite_bytes;
-    bool stored; /* the entity is stored already: nothing is refused */
-    bool users;  /* are indexed */
+    bool stored;    /* the entity is stored already: nothing is refused */
+    bool users;     /* are indexed */
+    bool measuring; /* rows count towards the limits, but are not kept */
 };
 
 static struct base_status too_many(const struct maker *maker)
@@ -179,6 +181,8 @@ static struct base_status add_entry(struct maker *maker, struct base_bytes value
 {
     if (maker->scratch.len > TXN_KEY_MAX)
         return too_long(maker);
+    if (maker->measuring)
+        return BASE_STATUS_OK;
     BASE_GROW(maker->arena, maker->entries, maker->entry_count);
     maker->entries[maker->entry_count++] =
         (struct qry_entry){ base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)), value };
@@ -207,8 +211,25 @@ static struct base_bytes neighbours_of(struct maker *maker, const struct qry_val
     return several ? base_buf_keep(maker->arena, &out) : BASE_BYTES_EMPTY;
 }
 
-static struct base_status make_property_rows(struct maker *maker)
+/* Whether no built-in row can be too long. The ordered form at most doubles a string. */
+static bool built_in_rows_are_short(const struct maker *maker)
 {
+    enum { MARKS = 7 }; /* the letter, and the ends of three strings */
+    size_t shared = MARKS + 2 * (maker->name_space.len + maker->kind.len) + maker->path.len,
+           own = 0;
+    for (size_t i = 0; i < maker->item_count; i++)
+        own = MAX(own, 2 * maker->items[i].property.len + maker->items[i].value.len);
+    return shared + own <= TXN_KEY_MAX;
+}
+
+static struct base_status make_built_in_rows(struct maker *maker)
+{
+    if (maker->measuring && built_in_rows_are_short(maker))
+        return BASE_STATUS_OK;
+    base_buf_clear(&maker->scratch);
+    qry_put_kind_prefix(&maker->scratch, maker->name_space, maker->kind);
+    base_buf_put_bytes(&maker->scratch, maker->path);
+    BASE_TRY(add_entry(maker, BASE_BYTES_EMPTY));
     for (size_t i = 0; i < maker->item_count;) {
         struct qry_values group = values_of(maker, maker->items[i].property);
         for (size_t at = 0; at < group.count; at++, i++) {
@@ -313,12 +334,7 @@ static struct base_status make_rows(struct maker *maker, const struct qry_index 
                                     size_t count)
 {
     BASE_TRY(collect_all(maker));
-    base_buf_clear(&maker->scratch);
-    qry_put_kind_prefix(&maker->scratch, maker->name_space, maker->kind);
-    base_buf_put_bytes(&maker->scratch, maker->path);
-    struct base_status status = add_entry(maker, BASE_BYTES_EMPTY);
-    if (!base_failed(status))
-        status = make_property_rows(maker);
+    struct base_status status = make_built_in_rows(maker);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
         if (!qry_index_is_kept(&indexes[i]) || !base_bytes_eq(indexes[i].kind, maker->kind))
             continue;
@@ -451,24 +467,34 @@ struct base_status qry_entries_of_users(const qry_entity *entity, const struct q
     return BASE_STATUS_OK;
 }
 
+static bool is_among(uint64_t id, const uint64_t *ids, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (ids[i] == id)
+            return true;
+    return false;
+}
+
 struct base_status qry_entries_of_index(const qry_entity *entity, bool users,
                                         const struct qry_index *indexes, size_t index_count,
-                                        uint64_t id, struct base_arena *arena,
-                                        struct qry_entries *out)
+                                        const uint64_t *ids, size_t id_count,
+                                        struct base_arena *arena, struct qry_entries *out)
 {
-    struct qry_index *counted = BASE_NEW_ARRAY(arena, struct qry_index, index_count);
-    struct base_buf prefix = { 0 };
-    size_t count = 0, kept = 0;
-    for (size_t i = 0; i < index_count; i++)
-        if (indexes[i].state == QRY_INDEX_READY || indexes[i].id == id)
-            counted[count++] = indexes[i];
-    struct base_status status = make(entity, false, users, counted, count, arena, out);
-    qry_put_composite_prefix(&prefix, id, qry_name_space_of(entity->key));
-    for (size_t i = 0; i < out->count; i++)
-        if (base_bytes_starts_with(out->items[i].key, base_buf_bytes(&prefix)))
-            out->items[kept++] = out->items[i];
-    out->count = kept;
-    base_buf_free(&prefix);
+    struct maker maker = maker_of(entity, false, users, arena);
+    maker.measuring = true;
+    struct base_status status = collect_all(&maker);
+    if (!base_failed(status))
+        status = make_built_in_rows(&maker);
+    for (size_t i = 0; i < index_count && !base_failed(status); i++) {
+        const struct qry_index *index = &indexes[i];
+        if (!qry_index_is_kept(index) || !base_bytes_eq(index->kind, maker.kind))
+            continue;
+        maker.measuring = !is_among(index->id, ids, id_count);
+        if (!maker.measuring || index->state == QRY_INDEX_READY)
+            status = make_composite_rows(&maker, index);
+    }
+    base_buf_free(&maker.scratch);
+    *out = (struct qry_entries){ maker.entries, maker.entry_count };
     return status;
 }
 

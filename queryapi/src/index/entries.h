@@ -52,10 +52,12 @@ bool qry_entry_of_index(const struct qry_index *index, struct base_bytes key,
 /* All rows that a stored entity may have, for removing them. Nothing is refused. */
 void qry_entries_of_stored(const qry_entity *entity, const struct qry_index *indexes,
                            size_t index_count, struct base_arena *arena, struct qry_entries *out);
-/* The rows in the one composite index that is being built. Limits count it and all ready ones. */
+/* The rows in the composite indexes `ids`, which are being built, in no order. Limits count these
+ * together with all ready ones. To find the index to blame for a failure, ask for fewer. */
 struct base_status qry_entries_of_index(const qry_entity *entity, bool users,
                                         const struct qry_index *indexes, size_t index_count,
-                                        uint64_t id, struct base_arena *arena,
+                                        const uint64_t *ids, size_t id_count,
+                                        struct base_arena *arena,
                                         struct qry_entries *out) BASE_MUST_CHECK;
 /* The rows that one index would have, whatever its state, in no order. None, unless the entity has
  * all the `required` values. INVALID_ARGUMENT: as for qry_entries_of. */

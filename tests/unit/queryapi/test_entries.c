@@ -72,6 +72,52 @@ Test(entries, composite)
     cr_assert_eq(entries_of(entity, &index, 1).count, 1u + 3);
 }
 
+/* The integers from 0 on, as an array. */
+static const char *integers(int count)
+{
+    const char *values = "{'integerValue':'0'}";
+    for (int i = 1; i < count; i++)
+        values = base_arena_printf(&arena, "%s,{'integerValue':'%d'}", values, i);
+    return base_arena_printf(&arena, "{'arrayValue':{'values':[%s]}}", values);
+}
+
+/* -1: the entity is refused. */
+static int built(const qry_entity *entity, const struct qry_index indexes[3], size_t id_count)
+{
+    static const uint64_t ids[] = { 1, 2, 3 };
+    struct qry_entries out;
+    struct base_status status =
+        qry_entries_of_index(entity, true, indexes, 3, ids, id_count, &arena, &out);
+    int count = base_failed(status) ? -1 : (int)out.count;
+    base_status_free(&status);
+    return count;
+}
+
+/* A build gets the rows of its own indexes alone, but the built-in and the ready ones count
+ * towards the limits, or the entity could not be written afterwards. */
+Test(entries, of_a_build)
+{
+    struct qry_index_property properties[] = { { BASE_BYTES_LIT("a") }, { BASE_BYTES_LIT("b") } };
+    struct qry_index indexes[3];
+    for (size_t i = 0; i < 3; i++)
+        indexes[i] = (struct qry_index){ .id = i + 1,
+                                         .kind = BASE_BYTES_LIT("K"),
+                                         .properties = properties,
+                                         .property_count = 2,
+                                         .state = QRY_INDEX_BUILDING };
+    qry_entity *entity = ENTITY(base_arena_printf(
+        &arena, "{'key':{'path':[{'kind':'K','id':'2'}]},'properties':{'a':%s,'b':%s}}",
+        integers(100), integers(70)));
+    cr_assert_eq(built(entity, indexes, 2), 14000);
+    cr_assert_eq(built(entity, indexes, 3), -1);
+    indexes[2].state = QRY_INDEX_READY;
+    cr_assert_eq(built(entity, indexes, 1), 7000);
+    cr_assert_eq(built(entity, indexes, 2), -1);
+    entity->properties[0]->key.data = BASE_NEW_ARRAY(&arena, uint8_t, TXN_KEY_MAX / 2);
+    entity->properties[0]->key.len = TXN_KEY_MAX / 2;
+    cr_assert_eq(built(entity, indexes, 1), -1, "a built-in row is too long");
+}
+
 /* The difference is what must be written, and nothing besides: unchanged rows are not touched. */
 Test(entries, difference)
 {
