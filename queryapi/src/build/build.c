@@ -33,13 +33,12 @@ enum {
 /* A walk over all namespaces. b->definitions stay the same during it. */
 struct walk {
     struct build *b;
-    uint64_t index;
     struct qry_kind_walk source; /* its limit is that of a batch too */
     size_t finished;             /* pages */
     struct ch_cond turn;
     bool stopped;        /* a page has failed */
     bool stale;          /* the definitions have changed */
-    const char *failure; /* why the index cannot be built */
+    const char *failure; /* why the indexes cannot be built */
 };
 
 static struct qry_run run_of(struct build *b)
@@ -112,10 +111,11 @@ static struct base_status add_entries(const struct walk *walk, struct batch *bat
         batch->key = entity->key;
         const struct qry_definitions *all = walk->b->definitions;
         bool users = qry_users_are_indexed(batch->request.server, all);
-        status = walk->index == QRY_USERS_INDEX
+        const struct qry_sharing *built = &walk->b->progress.indexes;
+        status = built->ids[0] == QRY_USERS_INDEX
                      ? qry_entries_of_users(entity, all->indexes, all->count, arena, &entries)
-                     : qry_entries_of_index(entity, users, all->indexes, all->count, &walk->index,
-                                            1, arena, &entries);
+                     : qry_entries_of_index(entity, users, all->indexes, all->count, built->ids,
+                                            built->count, arena, &entries);
     }
     batch->blamed = base_failed(status);
     if (base_failed(status))
@@ -268,31 +268,24 @@ static CH_WAITS struct base_status build_page(void *self, struct qry_page *of)
 
 /* ---- the walk ---- */
 
-struct base_status qry_build_index(struct build *b, const struct qry_index *of,
-                                   const char **failure)
+struct base_status qry_build_walk(struct build *b, struct base_bytes kind, bool *done,
+                                  const char **failure)
 {
-    for (*failure = NULL; !*failure;) {
-        const struct qry_index *index;
-        BASE_TRY(qry_build_find(b, of, &index));
-        if (!index)
-            break;
-        struct qry_run run = run_of(b);
-        struct walk walk = { b,
-                             of->id,
-                             { .kinds = &index->kind,
-                               .kind_count = index->kind.len > 0,
-                               .from = base_buf_bytes(&b->progress.next),
-                               .limit = qry_page_rows(b->request.server, PAGE_FIRST) } };
-        renew_deadline(b);
-        struct base_status status = qry_run_end(
-            &run, qry_kind_walk(&walk.source, &run, b->database,
-                                (struct qry_stage){ build_page, &walk }, PAGES_IN_FLIGHT));
-        if (!walk.stale && !walk.failure)
-            return status;
+    struct qry_run run = run_of(b);
+    struct walk walk = { b,
+                         { .kinds = &kind,
+                           .kind_count = kind.len > 0,
+                           .from = base_buf_bytes(&b->progress.next),
+                           .limit = qry_page_rows(b->request.server, PAGE_FIRST) } };
+    struct qry_stage sink = { build_page, &walk };
+    renew_deadline(b);
+    struct base_status status =
+        qry_run_end(&run, qry_kind_walk(&walk.source, &run, b->database, sink, PAGES_IN_FLIGHT));
+    *done = !base_failed(status);
+    *failure = walk.failure;
+    if (walk.stale || walk.failure)
         base_status_free(&status);
-        *failure = walk.failure;
-    }
-    return BASE_STATUS_OK;
+    return status;
 }
 
 struct base_status qry_build_reload(struct build *b)

@@ -9,7 +9,9 @@
  * 3. Servers of several zones may do the same work at once, and the id of an index that is gone is
  *    given again. So work names an index by its id and the time of its state (qry_build_find).
  * 4. An index with more than a page of entries is removed by ending its prefix (txlayer/ended.h).
- *    Its id is then not given again in that generation. */
+ *    Its id is then not given again in that generation.
+ * 5. A checkpoint holds only for the indexes that it names, so a walk that another index joins
+ *    begins again. An index fails only in a walk of its own. */
 #ifndef QUERYAPI_BUILD_H
 #define QUERYAPI_BUILD_H
 
@@ -18,11 +20,21 @@
 
 enum { QRY_BUILD_PAGE_S = 600 }; /* the deadline of a page */
 
+/* The indexes of one kind that share a walk. */
+enum { QRY_SHARING_MAX = 32 };
+struct qry_sharing {
+    uint64_t ids[QRY_SHARING_MAX], since[QRY_SHARING_MAX];
+    size_t count;
+};
+bool qry_sharing_has(const struct qry_sharing *sharing, const struct qry_index *index);
+
 struct qry_progress {
-    uint64_t index, since;       /* that is being built */
-    uint64_t entities;           /* done so far */
-    struct base_buf next;        /* the kind's row to go on from; empty: the first */
-    ch_time stored_at;           /* when the fields above were last stored (builds.c) */
+    struct qry_sharing indexes; /* that are being built */
+    bool alone;                 /* an entity has exceeded a limit in a shared walk */
+    uint64_t entities;          /* done so far */
+    struct base_buf next;       /* the kind's row to go on from; empty: the first */
+    ch_time stored_at;          /* when the fields above were last stored */
+    ch_time joinable_until;
     unsigned failures;           /* of tries since the last progress */
     ch_time at;                  /* of the last progress */
     struct base_status obstacle; /* the last error since then */
@@ -41,12 +53,12 @@ struct build {
     struct build *next; /* of those under way here */
 };
 
-/* ---- build.c: one index ---- */
-/* `of` is a copy, of which only id and since count after a wait. *failure: why the index cannot be
- * built, in b->arena; or NULL. OK too when the index is no longer to be built. It goes on from
- * b->progress.next. */
-struct base_status qry_build_index(struct build *b, const struct qry_index *of,
-                                   const char **failure) CH_WAITS BASE_MUST_CHECK;
+/* ---- build.c: one walk ---- */
+/* Goes on with the walk of b->progress, whose indexes have this kind in b->definitions. Unless it
+ * is *done, the definitions have changed, or *failure (in b->arena) says why these indexes cannot
+ * be built together. */
+struct base_status qry_build_walk(struct build *b, struct base_bytes kind, bool *done,
+                                  const char **failure) CH_WAITS BASE_MUST_CHECK;
 /* Removes the entries of an index of b->definitions that writes no longer maintain. *done false:
  * the definitions have changed meanwhile. */
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index,
@@ -62,18 +74,28 @@ struct base_status qry_build_find(struct build *b, const struct qry_index *of,
 struct base_status qry_builds_add(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
 /* The same without a server, and without the limit on a project's databases. */
 struct base_status qry_builds_note(struct qry_database database) CH_WAITS BASE_MUST_CHECK;
-/* Stores b->progress now and then, for the server that takes the build up. */
-void qry_builds_checkpoint(struct build *b) CH_WAITS;
+/* The database's row, whose value may be a checkpoint. */
+struct base_status qry_builds_read(struct qry_request *request, struct txn_value *note,
+                                   uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
+struct base_status qry_builds_write(struct qry_request *request,
+                                    struct base_bytes note) CH_WAITS BASE_MUST_CHECK;
 /* Works on a database's indexes in the background, unless this server does so already. */
 struct base_status qry_builds_begin(struct qry_server *server,
                                     const char *database) BASE_MUST_CHECK;
 /* The same for a request that waits for a build. RESOURCE_EXHAUSTED: full disks hold it up. */
 struct base_status qry_builds_expect(struct qry_request *request) BASE_MUST_CHECK;
+/* Takes up recorded work, now and then; arg: the server. */
+void qry_builds_fiber(void *arg);
+
+/* ---- checkpoint.c ---- */
+/* Stores b->progress now and then, for the server that takes the build up. */
+void qry_builds_checkpoint(struct build *b) CH_WAITS;
+/* Sets b->progress to the walk that builds `index`, which is of b->definitions. */
+struct base_status qry_builds_resume(struct build *b,
+                                     const struct qry_index *index) CH_WAITS BASE_MUST_CHECK;
 /* The entities that the build of an index has done: by this server, or as of its checkpoint. */
 struct base_status qry_builds_progress(struct qry_request *request, const struct qry_index *index,
                                        uint64_t *entities) CH_WAITS BASE_MUST_CHECK;
-/* Takes up recorded work, now and then; arg: the server. */
-void qry_builds_fiber(void *arg);
 
 /* ---- lock.c ---- */
 /* Waits for the lock that admits one server of a zone to a database's indexes. *lock: NULL without

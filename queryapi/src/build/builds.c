@@ -1,9 +1,7 @@
 /* builds.c: records which databases have work on indexes, so that the work outlives the server that
  * began it. Each has a row in "builds", a database of the queryservers' own (users' databases have
  * a slash in their names).
- * The key is the database. The value is 16 random bytes, or from feature level 4 on a checkpoint:
- * the id of the index that is being built, its `since` and the entities done (8 bytes each), and
- * the row to go on from.
+ * The key is the database. The value is 16 random bytes, or a checkpoint (checkpoint.c).
  *
  * 1. The row is written before the definitions that ask for work, and removed when none does. It is
  *    removed only if it was not written again since the work began, so that new work is not lost.
@@ -20,18 +18,16 @@
 #include <stdlib.h>
 
 #include "base/backoff.h"
-#include "base/codec.h"
 #include "build.h"
 #include "chassis/background.h"
 #include "chassis/event.h"
-#include "chassis/version.h"
 #include "request/databases.h"
 #include "request/stall.h"
 
 static const char home[] = "builds", group[] = "B";
 
 enum { LOOK_FIRST_MS = 500, LOOK_S = 30, LOOK_TIMEOUT_S = 10, LOOK_ROWS = 100, LOCK_S = 24 * 3600 };
-enum { RETRY_MS = 100, RETRY_MAX_MS = 6400, CHECKPOINT_S = 10 };
+enum { RETRY_MS = 100, RETRY_MAX_MS = 6400 };
 
 static struct txn_key key_of(const char *database)
 {
@@ -53,8 +49,8 @@ struct base_status qry_builds_add(struct qry_request *request)
     return qry_builds_note(qry_database_of(request));
 }
 
-static CH_WAITS struct base_status read_note(struct qry_request *request, struct txn_value *note,
-                                             uint64_t *read_at)
+struct base_status qry_builds_read(struct qry_request *request, struct txn_value *note,
+                                   uint64_t *read_at)
 {
     struct txn_key key = key_of(request->database);
     return txn_get(request->server->txn, home, 0, &key, 1, request->deadline, request->arena, note,
@@ -68,7 +64,7 @@ static CH_WAITS struct base_status take_note_off(struct qry_request *request, ui
     struct txn_write write = { .key = key, .is_delete = true };
     struct txn_value note;
     uint64_t read_at;
-    struct base_status status = read_note(request, &note, &read_at);
+    struct base_status status = qry_builds_read(request, &note, &read_at);
     if (base_failed(status) || !note.found || note.timestamp != written)
         return status;
     struct txn_commit commit = { .read_timestamp = read_at,
@@ -82,75 +78,12 @@ static CH_WAITS struct base_status take_note_off(struct qry_request *request, ui
     return status;
 }
 
-/* ---- checkpoints ---- */
-
-/* A checkpoint only saves work, so a failure to store it does not stop the build. */
-void qry_builds_checkpoint(struct build *b)
+struct base_status qry_builds_write(struct qry_request *request, struct base_bytes note)
 {
-    struct qry_server *server = b->request.server;
-    struct qry_progress *progress = &b->progress;
-    struct base_buf value = { 0 };
-    if (ch_cell_level(server->env) < 4 ||
-        ch_now(server->env) < progress->stored_at + CHECKPOINT_S * CH_S)
-        return;
-    base_buf_put_be64(&value, progress->index);
-    base_buf_put_be64(&value, progress->since);
-    base_buf_put_be64(&value, progress->entities);
-    base_buf_put_bytes(&value, base_buf_bytes(&progress->next));
-    struct txn_write write = { .key = key_of(b->database), .value = base_buf_bytes(&value) };
-    struct txn_commit commit = { .writes = &write, .write_count = 1 };
-    base_status_drop(qry_write(server, home, commit, ch_in(server->env, LOOK_TIMEOUT_S * CH_S)));
-    progress->stored_at = ch_now(server->env);
-    base_buf_free(&value);
-}
-
-/* False: the note has no checkpoint of this index. */
-static bool take_checkpoint(const struct txn_value *note, const struct qry_index *index,
-                            uint64_t *entities, struct base_bytes *next)
-{
-    uint64_t id, since;
-    *next = note->value;
-    return note->found && base_take_be64(next, &id) && base_take_be64(next, &since) &&
-           base_take_be64(next, entities) && id == index->id && since == index->since;
-}
-
-struct base_status qry_builds_progress(struct qry_request *request, const struct qry_index *index,
-                                       uint64_t *entities)
-{
-    struct txn_value note;
-    struct base_bytes next;
-    uint64_t read_at;
-    BASE_TRY(read_note(request, &note, &read_at));
-    if (!take_checkpoint(&note, index, entities, &next))
-        *entities = 0;
-    for (const struct build *b = request->server->builds; b; b = b->next)
-        if (strcmp(b->database, request->database) == 0 && b->progress.index == index->id &&
-            b->progress.since == index->since && b->progress.entities > *entities)
-            *entities = b->progress.entities;
-    return BASE_STATUS_OK;
-}
-
-/* Goes on from this server's last try, or from the checkpoint, whichever is further. */
-static CH_WAITS struct base_status resume(struct build *b, const struct qry_index *index)
-{
-    struct qry_progress *progress = &b->progress;
-    struct txn_value note;
-    struct base_bytes rest;
-    uint64_t read_at, entities;
-    if (progress->index != index->id || progress->since != index->since) {
-        progress->index = index->id;
-        progress->since = index->since;
-        progress->entities = 0;
-        progress->stored_at = ch_now(b->request.server->env);
-        base_buf_clear(&progress->next);
-    }
-    BASE_TRY(read_note(&b->request, &note, &read_at));
-    if (take_checkpoint(&note, index, &entities, &rest) &&
-        base_bytes_cmp(rest, base_buf_bytes(&progress->next)) > 0) {
-        progress->entities = entities;
-        base_buf_set(&progress->next, rest);
-    }
-    return BASE_STATUS_OK;
+    struct txn_write write = { .key = key_of(request->database), .value = note };
+    return qry_write(request->server, home,
+                     (struct txn_commit){ .writes = &write, .write_count = 1 },
+                     ch_in(request->server->env, LOOK_TIMEOUT_S * CH_S));
 }
 
 /* ---- one database's work ---- */
@@ -199,13 +132,11 @@ static const struct qry_index *choose(const struct build *b)
     return !build || (removal && b->progress.failures % 2) ? removal : build;
 }
 
-static CH_WAITS struct base_status build_one(struct build *b, struct qry_index index)
+static CH_WAITS struct base_status end_build(struct build *b, struct qry_index index,
+                                             const char *failure)
 {
     uint64_t id = index.id;
-    const char *failure;
     struct ch_env *env = b->request.server->env;
-    BASE_TRY(resume(b, &index));
-    BASE_TRY(qry_build_index(b, &index, &failure));
     if (id == QRY_USERS_INDEX)
         ch_event(env, failure ? CH_LOG_WARN : CH_LOG_INFO, "the users of %s %s%s", b->database,
                  failure ? "cannot be indexed: " : "are indexed", failure ? failure : "");
@@ -217,6 +148,26 @@ static CH_WAITS struct base_status build_one(struct build *b, struct qry_index i
                  "the build of index %" PRIu64 " of %s has ended, after %" PRIu64 " entities", id,
                  b->database, b->progress.entities);
     return change_state(b, &index, failure ? QRY_INDEX_FAILED : QRY_INDEX_READY, failure);
+}
+
+/* Builds an index, and those that can share its walk. */
+static CH_WAITS struct base_status build_one(struct build *b, struct qry_index first)
+{
+    struct qry_sharing *sharing = &b->progress.indexes;
+    const char *failure = NULL;
+    for (bool done = false; !done && !(failure && sharing->count == 1);) {
+        const struct qry_index *index;
+        b->progress.alone |= failure != NULL;
+        BASE_TRY(qry_build_find(b, &first, &index));
+        if (!index)
+            return BASE_STATUS_OK;
+        BASE_TRY(qry_builds_resume(b, index));
+        BASE_TRY(qry_build_walk(b, index->kind, &done, &failure));
+    }
+    for (size_t i = 0; i < sharing->count; i++)
+        BASE_TRY(end_build(
+            b, (struct qry_index){ .id = sharing->ids[i], .since = sharing->since[i] }, failure));
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status clear_away(struct build *b, struct qry_index index)
@@ -253,7 +204,7 @@ static CH_WAITS struct base_status do_all(struct build *b)
 {
     struct txn_value note;
     uint64_t read_at;
-    BASE_TRY(read_note(&b->request, &note, &read_at));
+    BASE_TRY(qry_builds_read(&b->request, &note, &read_at));
     for (;;) {
         BASE_TRY(qry_build_reload(b));
         if (b->definitions->filling)

@@ -222,14 +222,18 @@ struct base_status qry_indexes_begin(struct qry_request *request, const struct q
     return qry_builds_begin(request->server, request->database);
 }
 
-/* A database's indexes are built one after the other, so `building` may be another one. */
+/* A database has one walk at a time, so `building` may be an index that this one waits for. */
 static CH_WAITS struct base_status still_building(struct qry_request *request,
                                                   const struct qry_index *index,
                                                   const struct qry_index *building)
 {
     struct base_buf text = { 0 };
     uint64_t entities;
-    BASE_TRY(qry_builds_progress(request, building, &entities));
+    BASE_TRY(qry_builds_progress(request, index, &entities));
+    if (entities > 0)
+        building = index;
+    if (building != index)
+        BASE_TRY(qry_builds_progress(request, building, &entities));
     base_buf_printf(&text, "The query needs index %" PRIu64 ", ", index->id);
     qry_index_put_name(&text, index);
     if (building == index)

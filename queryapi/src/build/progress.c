@@ -54,7 +54,7 @@ static build_proto *describe(struct qry_request *request, const struct qry_index
         return out;
     const struct qry_progress *progress = &b->progress;
     out->here = true;
-    out->entities = progress->index == index->id ? progress->entities : 0;
+    out->entities = qry_sharing_has(&progress->indexes, index) ? progress->entities : 0;
     out->stalled_ms = (uint64_t)((ch_now(request->server->env) - progress->at) / CH_MS);
     out->obstacle = ch_data_str(base_bytes_show(arena, base_bytes_str(obstacle_of(progress)), 500));
     out->reason = ch_data_str(base_reason_name(progress->obstacle.reason));
