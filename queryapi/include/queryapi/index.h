@@ -31,7 +31,7 @@ struct qry_index {
     uint64_t since; /* in this state; if ready, it is complete in snapshots from then on */
     struct base_bytes failure;
 };
-/* The id of the backfill of users' rows (build/users.h). It has a state, and no kind. */
+/* The id of the backfill of users' rows (build/backfill.h). It has a state, and no kind. */
 #define QRY_USERS_INDEX UINT64_MAX
 /* Whether writes maintain its entries. */
 static inline bool qry_index_is_kept(const struct qry_index *index)

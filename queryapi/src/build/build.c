@@ -20,7 +20,7 @@
 #include "entity/stored.h"
 #include "ledger/ledger.h"
 #include "request/kind_walk.h"
-#include "users.h"
+#include "backfill.h"
 
 enum {
     PAGES_IN_FLIGHT = 2,

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "build/users.h"
+#include "build/backfill.h"
 #include "chassis/sim.h"
 #include "declared.h"
 #include "entity/rows.h"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "build/users.h"
+#include "build/backfill.h"
 #include "chassis/sim.h"
 #include "entity/rows.h"
 #include "index/entries.h"

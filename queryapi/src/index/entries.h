@@ -2,7 +2,7 @@
  *
  * Invariants
  * 1. The rows depend on the entity, the index definitions and `users` alone, which says whether App
- *    Engine users are indexed (build/users.h). They are sorted by key, and no key comes twice.
+ *    Engine users are indexed (build/backfill.h). They are sorted by key, and no key comes twice.
  * 2. The difference deletes every row that only the old entity has. It writes every row of the new
  *    entity that the old one lacks or has with another value, or may. It holds nothing else.
  * 3. A row's value is empty unless the entity has several values of one of the row's components.

@@ -25,7 +25,7 @@ struct qry_definitions {
     struct base_arena arena;
     struct qry_index *indexes;
     size_t count;
-    const struct qry_index *users; /* their backfill (build/users.h); NULL: it has not begun */
+    const struct qry_index *users; /* their backfill (build/backfill.h); NULL: it has not begun */
     const qry_settings *settings;  /* never NULL */
 };
 

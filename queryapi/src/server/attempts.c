@@ -1,7 +1,7 @@
 /* attempts.c: see attempts.h. */
 #include "attempts.h"
 
-#include "build/users.h"
+#include "build/backfill.h"
 #include "chassis/metrics.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"

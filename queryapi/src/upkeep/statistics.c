@@ -7,7 +7,7 @@
  * at most once, and all numbers are from one walk. */
 #include <uthash.h>
 
-#include "build/users.h"
+#include "build/backfill.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "index/entries.h"

@@ -1,5 +1,5 @@
-/* users.c: see users.h. */
-#include "users.h"
+/* backfill.c: see backfill.h. */
+#include "backfill.h"
 
 #include "base/backoff.h"
 #include "build.h"

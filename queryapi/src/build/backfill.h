@@ -1,4 +1,4 @@
-/* users.h: the index rows of App Engine users (entity/user.h). Release 1.1.0 neither writes, reads
+/* backfill.h: the index rows of App Engine users (entity/user.h). Release 1.1.0 neither writes, reads
  * nor deletes them, so they begin at feature level 4, and older entities need a backfill.
  *
  * The backfill is built like an index over all kinds (QRY_USERS_INDEX), once a database. A filter
