@@ -13,7 +13,7 @@ strata_part(run PUBLIC_DEPS queryapi_state DEPS proto_datastore_admin_v1 proto_l
 strata_part(request PUBLIC_DEPS queryapi_index queryapi_run)
 strata_part(checker PUBLIC_DEPS queryapi_request)
 strata_part(ledger PUBLIC_DEPS queryapi_request DEPS proto_strata_clustermgr m)
-strata_part(build PUBLIC_DEPS queryapi_ledger)
+strata_part(build PUBLIC_DEPS queryapi_checker queryapi_ledger)
 strata_part(upkeep PUBLIC_DEPS queryapi_build)
 strata_part(fill PUBLIC_DEPS queryapi_checker queryapi_transfer queryapi_upkeep)
 strata_part(find PUBLIC_DEPS queryapi_query queryapi_build)

@@ -131,6 +131,11 @@ const addUser = () => post('commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ 
 const byUser = async () => (await post('runQuery', { gqlQuery: { queryString: 'SELECT user FROM Note WHERE user >= @1', positionalBindings: [{ value: user }] } }))
   .batch?.entityResults?.map(found => found.entity);
 
+// Level 6: the index row of a key inside an entity value, and the state of its backfill, which the query starts.
+const target = { entityValue: { key: { path: [{ kind: 'Note', id: 1 }] } } };
+const addLink = () => post('commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: { path: [{ kind: 'Link', id: 1 }] }, properties: { target } } }] });
+const byInnerKey = async () => (await post('runQuery', { gqlQuery: { queryString: 'SELECT target.__key__ FROM Link' } })).batch?.entityResults?.map(found => found.entity);
+
 // Level 4: the audit log. The command fails at an earlier level, whose archives lack this question.
 const audited = () => `${spawnSync(`${bin}/strata`, ['audit', '--json', '--resource', 'strata entity-groups']).stdout}`.split('\n').filter(Boolean)
   .map(line => JSON.parse(line)).map(({ sequence, time, details }) => [sequence, time, details]);
@@ -204,6 +209,7 @@ async function answers() {
     byProperty: await keys(cities().filter(new PropertyFilter('tags', '=', 't3'))),
     byCompositeIndex: await keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
     byUser: await byUser(),
+    byInnerKey: await byInnerKey(),
     audited: audited(),
     deleted: true, // marks an archive that has makeDeleted's copies
     ended: true, // marks an archive that has makeEnded's range
@@ -248,6 +254,7 @@ async function write(folder) {
   await makeView();
   await makeAccounts();
   await addUser();
+  await addLink();
   await makeEnded(folder);
   await transfer(8);
   await makeHistory();

@@ -27,6 +27,8 @@ struct base_status qry_check_key(const struct qry_scope *scope, qry_key *key,
                                  enum qry_completeness completeness,
                                  struct base_arena *arena) BASE_MUST_CHECK;
 bool qry_key_is_incomplete(const qry_key *key);
+/* Whether a key value may have this namespace and path. Stored index rows depend on the answer. */
+bool qry_key_is_valid_value(const qry_key *key);
 /* Statistics are entities that the service writes. They are neither counted, exported nor
  * imported. */
 bool qry_is_statistic(const qry_key *key);

@@ -3,59 +3,112 @@
 
 #include "base/backoff.h"
 #include "build.h"
+#include "chassis/event.h"
 #include "chassis/version.h"
+#include "checker/partial.h"
+#include "entity/rows.h"
 
-enum { LEVEL = 4, WAIT_MS_MIN = 5, WAIT_MS_MAX = 500 };
+enum { BACKFILLS = 2, WAIT_MS_MIN = 5, WAIT_MS_MAX = 500 };
 
-bool qry_users_are_indexed(const struct qry_server *server,
-                           const struct qry_definitions *definitions)
+static const struct backfill {
+    enum qry_extra extra;
+    uint64_t id;
+    uint32_t level;
+    const char *values, *query; /* for people */
+} backfills[BACKFILLS] = {
+    { QRY_USERS, QRY_USERS_INDEX, QRY_USERS_LEVEL, "users", "a filter on a user" },
+    { QRY_INNER_KEYS, QRY_INNER_KEYS_INDEX, QRY_INNER_KEYS_LEVEL, "keys in entity values",
+      "a query on the key of an entity value" },
+};
+
+static const struct backfill *backfill_of(uint64_t id)
 {
-    return ch_cell_level(server->env) >= LEVEL || (definitions && definitions->users);
+    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++)
+        if (b->id == id)
+            return b;
+    return NULL;
 }
 
-/* ABORTED: the definitions have changed meanwhile. */
-static CH_WAITS struct base_status store_building(struct qry_request *request)
+static const struct qry_index *state_of(const struct qry_definitions *definitions,
+                                        const struct backfill *b)
 {
-    struct qry_index building = { .id = QRY_USERS_INDEX, .state = QRY_INDEX_BUILDING };
+    return b->extra == QRY_USERS ? definitions->users : definitions->inner_keys;
+}
+
+/* A backfill that has begun proves its level, and so the lower ones. */
+unsigned qry_extras_indexed(const struct qry_server *server,
+                            const struct qry_definitions *definitions)
+{
+    unsigned extras = 0, so_far = 0;
+    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++) {
+        so_far |= b->extra;
+        if (ch_cell_level(server->env) >= b->level || (definitions && state_of(definitions, b)))
+            extras = so_far;
+    }
+    return extras;
+}
+
+/* ---- beginning ---- */
+
+/* ABORTED: the definitions have changed meanwhile. */
+static CH_WAITS struct base_status store_building(struct qry_request *request,
+                                                  const struct backfill *b)
+{
+    struct qry_index building = { .id = b->id, .state = QRY_INDEX_BUILDING };
     struct qry_definitions *definitions;
     BASE_TRY(qry_catalog_reload(request, &definitions));
     struct base_status status = BASE_STATUS_OK;
-    if (!definitions->users || definitions->users->state == QRY_INDEX_FAILED)
+    const struct qry_index *state = state_of(definitions, b);
+    if (!state || state->state == QRY_INDEX_FAILED)
         status = qry_definitions_store(request, definitions, &building, 1);
     qry_definitions_drop(definitions);
     return status;
 }
 
-struct base_status qry_users_begin(struct qry_request *request)
+static CH_WAITS struct base_status begin(struct qry_request *request, const struct backfill *b)
 {
     struct base_status status;
     int tries = 0;
-    BASE_TRY(ch_level_needed(request->server->env, LEVEL, "a filter on a user"));
     BASE_TRY(qry_builds_add(request));
     do
-        status = store_building(request);
+        status = store_building(request, b);
     while (qry_try_again(&status, &tries));
     BASE_TRY(status);
     BASE_TRY(qry_builds_add(request));
     return qry_builds_begin(request->server, request->database);
 }
 
-static CH_WAITS struct base_status wait_for_backfill(struct qry_request *request)
+struct base_status qry_backfills_offer(struct qry_request *request,
+                                       const struct qry_definitions *definitions, unsigned extras)
+{
+    extras &= qry_extras_indexed(request->server, NULL);
+    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++)
+        if ((extras & b->extra) && !state_of(definitions, b))
+            BASE_TRY(begin(request, b));
+    return BASE_STATUS_OK;
+}
+
+/* ---- queries ---- */
+
+/* *ready_at: a timestamp at which it is ready. */
+static CH_WAITS struct base_status wait_for(struct qry_request *request, const struct backfill *b,
+                                            uint64_t *ready_at)
 {
     struct ch_env *env = request->server->env;
     for (unsigned retries = 0;; retries++) {
         struct qry_definitions *definitions;
         struct base_status status = BASE_STATUS_OK;
         BASE_TRY(qry_catalog_reload(request, &definitions));
-        const struct qry_index *users = definitions->users;
-        bool building = users && users->state == QRY_INDEX_BUILDING;
-        if (!users)
+        const struct qry_index *state = state_of(definitions, b);
+        bool building = state && state->state == QRY_INDEX_BUILDING;
+        if (!state)
             status = base_status_make(BASE_ABORTED, "the database has been replaced");
-        else if (users->state == QRY_INDEX_FAILED)
+        else if (state->state == QRY_INDEX_FAILED)
             status = base_status_make(BASE_FAILED_PRECONDITION,
-                                      "the stored users cannot be indexed: %.*s. Change that "
+                                      "the stored %s cannot be indexed: %.*s. Change that "
                                       "entity, and query again.",
-                                      BASE_FMT(users->failure));
+                                      b->values, BASE_FMT(state->failure));
+        *ready_at = definitions->read_at;
         qry_definitions_drop(definitions);
         if (!building)
             return status;
@@ -64,33 +117,160 @@ static CH_WAITS struct base_status wait_for_backfill(struct qry_request *request
         enum ch_outcome outcome =
             ch_sleep_until(env, wake < request->deadline ? wake : request->deadline);
         if (outcome == CH_CANCELLED || wake >= request->deadline)
-            return ch_outcome_status(outcome, "wait for the indexing of users, which goes on");
+            return ch_outcome_status(outcome,
+                                     base_arena_printf(request->arena,
+                                                       "wait for the indexing of %s, which goes on",
+                                                       b->values));
     }
 }
 
-struct base_status qry_users_need(struct qry_request *request, struct qry_read *read)
+/* The backfill is not ready in the read's snapshot, whose definitions these are. A new database has
+ * all rows nevertheless. That is verified for a read that cannot move, and for an empty database,
+ * which a backfill would create. */
+static CH_WAITS struct base_status catch_up(struct qry_request *request, struct qry_read *read,
+                                            struct qry_definitions *definitions,
+                                            const struct backfill *b)
+{
+    bool writes = read->in_transaction && !read->hold.read_only;
+    enum qry_snapshot_rows rows = QRY_SNAPSHOT_UNKNOWN;
+    uint64_t ready_at;
+    if (!state_of(definitions, b))
+        BASE_TRY(ch_level_needed(request->server->env, b->level, b->query));
+    if (!writes)
+        BASE_TRY(qry_check_small(qry_database_of(request), definitions, read->timestamp, &rows));
+    if (rows == QRY_SNAPSHOT_EMPTY || (rows == QRY_SNAPSHOT_COMPLETE && read->at_given_time))
+        return BASE_STATUS_OK;
+    if (read->at_given_time)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "The %s were not indexed yet at this read_time. Query without one.",
+                                b->values);
+    BASE_TRY(begin(request, b));
+    BASE_TRY(wait_for(request, b, &ready_at));
+    if (!read->in_transaction)
+        read->timestamp = ready_at;
+    if (!read->in_transaction || rows == QRY_SNAPSHOT_COMPLETE)
+        return BASE_STATUS_OK;
+    if (writes)
+        read->newer = ready_at;
+    return base_status_make(BASE_ABORTED,
+                            "The %s were indexed for a query of this transaction; begin it again, "
+                            "and not at an earlier read_time.",
+                            b->values);
+}
+
+static CH_WAITS struct base_status need(struct qry_request *request, struct qry_read *read,
+                                        const struct backfill *b)
 {
     struct qry_definitions *definitions;
     uint64_t version;
     BASE_TRY(qry_read_version(request, read, &version));
     BASE_TRY(qry_catalog_get(request, &definitions));
-    if (definitions->version != version) {
+    if (definitions->version != version && definitions->read_at < read->timestamp) {
         qry_definitions_drop(definitions);
         BASE_TRY(qry_catalog_reload(request, &definitions));
     }
-    const struct qry_index *users = definitions->users;
-    bool complete = users && users->state == QRY_INDEX_READY && users->since <= read->timestamp;
+    if (definitions->version != version) {
+        qry_definitions_drop(definitions);
+        BASE_TRY(qry_definitions_read(request->server->txn, request->database, read->timestamp,
+                                      request->deadline, &definitions));
+    }
+    struct base_status status =
+        definitions->complete & b->extra ? BASE_STATUS_OK : catch_up(request, read, definitions, b);
     qry_definitions_drop(definitions);
-    if (complete)
+    return status;
+}
+
+static CH_WAITS struct base_status refuse_overflow(struct qry_request *request,
+                                                   struct qry_read *read,
+                                                   struct base_bytes name_space,
+                                                   struct base_bytes kind)
+{
+    struct base_arena *arena = request->arena;
+    struct base_buf buffer = { 0 };
+    qry_key *key;
+    qry_put_property_prefix(&buffer, name_space, kind, QRY_OVERFLOW_PROPERTY);
+    qry_put_value(&buffer, qry_value_new(arena, VALUE(NULL_VALUE)));
+    struct base_bytes prefix = base_buf_keep(arena, &buffer);
+    struct txn_scan scan = { prefix, qry_prefix_end(arena, prefix), .keys_only = true, .limit = 1 };
+    struct txn_page page = { .more = true };
+    for (; page.more && page.count == 0; txn_scan_advance(&scan, &page))
+        BASE_TRY(qry_read_scan(request, read, &scan, arena, &page));
+    if (page.count == 0)
         return BASE_STATUS_OK;
-    if (read->at_given_time)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "Users were not indexed yet at this read_time. Query without one.");
-    BASE_TRY(qry_users_begin(request));
-    BASE_TRY(wait_for_backfill(request));
-    if (read->in_transaction)
-        return base_status_make(BASE_ABORTED, "Users were indexed for a query of this transaction; "
-                                              "begin it again, and not at an earlier read_time.");
-    read->timestamp = 0;
+    struct base_bytes row = page.rows[0].key;
+    if (!qry_take_path(base_bytes(row.data + prefix.len, row.len - prefix.len), NULL, arena, &key))
+        return base_status_make(BASE_DATA_LOSS, "an index row has no path");
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "The keys in the entity values of %s are too many or too long to be "
+                            "indexed. Exclude those values from indexes, and query again.",
+                            qry_key_show(arena, key));
+}
+
+struct base_status qry_backfills_need(struct qry_request *request, struct qry_read *read,
+                                      unsigned extras, struct base_bytes name_space,
+                                      struct base_bytes kind)
+{
+    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++)
+        if (extras & b->extra)
+            BASE_TRY(need(request, read, b));
+    return extras & QRY_INNER_KEYS ? refuse_overflow(request, read, name_space, kind)
+                                   : BASE_STATUS_OK;
+}
+
+/* ---- builds ---- */
+
+bool qry_is_backfill(uint64_t id)
+{
+    return backfill_of(id) != NULL;
+}
+
+const struct qry_index *qry_backfill_next(const struct qry_definitions *definitions)
+{
+    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++) {
+        const struct qry_index *state = state_of(definitions, b);
+        if (state && state->state == QRY_INDEX_BUILDING)
+            return state;
+    }
+    return NULL;
+}
+
+const struct qry_index *qry_backfill_find(const struct qry_definitions *definitions,
+                                          const struct qry_index *of)
+{
+    const struct backfill *b = backfill_of(of->id);
+    const struct qry_index *state = b ? state_of(definitions, b) : NULL;
+    return state && state->since == of->since ? state : NULL;
+}
+
+struct base_status qry_entries_to_build(const struct qry_server *server,
+                                        const struct qry_definitions *definitions,
+                                        const uint64_t *ids, size_t id_count,
+                                        const qry_entity *entity, struct base_arena *arena,
+                                        struct qry_entries *out)
+{
+    const struct backfill *b = backfill_of(ids[0]);
+    if (b)
+        return qry_entries_of_extra(entity, b->extra, definitions->indexes, definitions->count,
+                                    arena, out);
+    return qry_entries_of_index(entity, qry_extras_indexed(server, definitions),
+                                definitions->indexes, definitions->count, ids, id_count, arena,
+                                out);
+}
+
+struct base_status qry_backfill_end(struct qry_request *request, const struct qry_index *backfill,
+                                    const char *failure)
+{
+    const struct backfill *b = backfill_of(backfill->id);
+    struct ch_env *env = request->server->env;
+    if (!failure && b->extra == QRY_INNER_KEYS) {
+        /* The walk and the commits beside it have rewritten every row that is not stale. */
+        struct qry_run run = { { env, request->server->txn } };
+        BASE_TRY(
+            qry_run_end(&run, qry_repair_inner_keys(&run, request->database, backfill->since)));
+    }
+    request->deadline = ch_in(env, QRY_BUILD_PAGE_S * CH_S);
+    ch_event(env, failure ? CH_LOG_WARN : CH_LOG_INFO, "the %s of %s %s%s", b->values,
+             request->database, failure ? "cannot be indexed: " : "are indexed",
+             failure ? failure : "");
     return BASE_STATUS_OK;
 }

@@ -1,24 +1,60 @@
-/* backfill.h: the index rows of App Engine users (entity/user.h). Release 1.1.0 neither writes, reads
- * nor deletes them, so they begin at feature level 4, and older entities need a backfill.
+/* backfill.h: gives older entities the index rows of extras (index/extras.h). App Engine users are
+ * indexed from feature level 4 on, and inner keys from level 6. Earlier releases neither write nor
+ * delete their rows.
  *
- * The backfill is built like an index over all kinds (QRY_USERS_INDEX), once a database. A filter
- * on a user starts it, and so does a count of statistics that meets a user. A server that has not
- * heard of the level yet sees the backfill in the definitions. So every commit after its start
- * writes the rows, and when it is ready they are complete. Until then a sort order leaves out the
- * users that lack them. */
-#ifndef QUERYAPI_USERS_H
-#define QUERYAPI_USERS_H
+ * A backfill is built like an index over all kinds, once a database. A query that needs it starts
+ * it, and so does a count of statistics that meets such a value.
+ *
+ * 1. A server that has not heard of the level yet sees the backfill in the definitions. So every
+ *    commit after its start writes the rows, and when it is ready they are complete.
+ * 2. No query that filters by a user or names an inner key answers from incomplete rows. But until
+ *    then a sort order leaves out the users that lack them.
+ * 3. A backup may be restored where 1.3.0 serves, which leaves the rows of inner keys incomplete
+ *    and stale. So their backfill keeps its state in the version row, whose value 1.3.0 resets in
+ *    every fill. And it ends by deleting the stale rows. */
+#ifndef QUERYAPI_BACKFILL_H
+#define QUERYAPI_BACKFILL_H
 
+#include "index/entries.h"
 #include "request/reads.h"
 
-/* Whether entities get these rows. `definitions` may be NULL. */
-bool qry_users_are_indexed(const struct qry_server *server,
-                           const struct qry_definitions *definitions);
-/* Starts the backfill, unless it runs or is ready. FAILED_PRECONDITION: below feature level 4. */
-struct base_status qry_users_begin(struct qry_request *request) CH_WAITS BASE_MUST_CHECK;
-/* Makes sure that the read sees all rows. If it would not, this waits for the backfill and moves
- * the read behind it. Then a transaction is ABORTED, and a read at a given time is refused. */
-struct base_status qry_users_need(struct qry_request *request,
-                                  struct qry_read *read) CH_WAITS BASE_MUST_CHECK;
+enum { QRY_USERS_LEVEL = 4, QRY_INNER_KEYS_LEVEL = 6 };
+
+/* The extras whose rows entities get. `definitions` may be NULL. */
+unsigned qry_extras_indexed(const struct qry_server *server,
+                            const struct qry_definitions *definitions);
+static inline bool qry_users_are_indexed(const struct qry_server *server)
+{
+    return qry_extras_indexed(server, NULL) & QRY_USERS;
+}
+/* Starts those backfills of `extras` that the level allows and that have never begun. */
+struct base_status qry_backfills_offer(struct qry_request *request,
+                                       const struct qry_definitions *definitions,
+                                       unsigned extras) CH_WAITS BASE_MUST_CHECK;
+/* Makes sure that the read sees all rows of `extras` in a kind. If it would not, this waits for the
+ * backfill and moves the read behind it, a read-write transaction by way of qry_read_finish.
+ * ABORTED: a read-only one cannot move. FAILED_PRECONDITION: nor can a read at a given time, or the
+ * feature level is too low, or an entity cannot be indexed. */
+struct base_status qry_backfills_need(struct qry_request *request, struct qry_read *read,
+                                      unsigned extras, struct base_bytes name_space,
+                                      struct base_bytes kind) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- for builds ---- */
+bool qry_is_backfill(uint64_t id);
+/* A backfill that is being built, or NULL. */
+const struct qry_index *qry_backfill_next(const struct qry_definitions *definitions);
+/* The backfill with the id and the `since` of `of`, or NULL. */
+const struct qry_index *qry_backfill_find(const struct qry_definitions *definitions,
+                                          const struct qry_index *of);
+/* The rows that a build writes for an entity. `ids`: composite indexes, or one backfill. */
+struct base_status qry_entries_to_build(const struct qry_server *server,
+                                        const struct qry_definitions *definitions,
+                                        const uint64_t *ids, size_t id_count,
+                                        const qry_entity *entity, struct base_arena *arena,
+                                        struct qry_entries *out) BASE_MUST_CHECK;
+/* Call it between a backfill's walk and the change of its state. It renews the request's deadline.
+ * `failure` may be NULL. */
+struct base_status qry_backfill_end(struct qry_request *request, const struct qry_index *backfill,
+                                    const char *failure) CH_WAITS BASE_MUST_CHECK;
 
 #endif

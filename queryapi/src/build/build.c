@@ -109,13 +109,9 @@ static struct base_status add_entries(const struct walk *walk, struct batch *bat
     status = qry_stored_entity(&stored, arena, &entity);
     if (!base_failed(status)) {
         batch->key = entity->key;
-        const struct qry_definitions *all = walk->b->definitions;
-        bool users = qry_users_are_indexed(batch->request.server, all);
         const struct qry_sharing *built = &walk->b->progress.indexes;
-        status = built->ids[0] == QRY_USERS_INDEX
-                     ? qry_entries_of_users(entity, all->indexes, all->count, arena, &entries)
-                     : qry_entries_of_index(entity, users, all->indexes, all->count, built->ids,
-                                            built->count, arena, &entries);
+        status = qry_entries_to_build(batch->request.server, walk->b->definitions, built->ids,
+                                      built->count, entity, arena, &entries);
     }
     batch->blamed = base_failed(status);
     if (base_failed(status))
@@ -300,9 +296,7 @@ struct base_status qry_build_find(struct build *b, const struct qry_index *of,
 {
     *index = NULL;
     BASE_TRY(qry_build_reload(b));
-    const struct qry_index *users = b->definitions->users;
-    if (users && users->id == of->id && users->since == of->since)
-        *index = users;
+    *index = qry_backfill_find(b->definitions, of);
     for (size_t i = 0; i < b->definitions->count; i++)
         if (b->definitions->indexes[i].id == of->id &&
             b->definitions->indexes[i].since == of->since)

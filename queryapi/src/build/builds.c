@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "backfill.h"
 #include "base/backoff.h"
 #include "build.h"
 #include "chassis/background.h"
@@ -118,7 +119,7 @@ static bool is_swept(const struct build *b, uint64_t id)
  * build may lack the space that a removal frees. NULL: nothing. */
 static const struct qry_index *choose(const struct build *b)
 {
-    const struct qry_index *build = NULL, *removal = NULL, *users = b->definitions->users;
+    const struct qry_index *build = NULL, *removal = NULL;
     for (size_t i = 0; i < b->definitions->count; i++) {
         const struct qry_index *index = &b->definitions->indexes[i];
         if (index->state == QRY_INDEX_BUILDING && !build)
@@ -127,8 +128,8 @@ static const struct qry_index *choose(const struct build *b)
             (index->state == QRY_INDEX_FAILED && !is_swept(b, index->id)))
             removal = index;
     }
-    if (!build && users && users->state == QRY_INDEX_BUILDING)
-        build = users;
+    if (!build)
+        build = qry_backfill_next(b->definitions);
     return !build || (removal && b->progress.failures % 2) ? removal : build;
 }
 
@@ -137,9 +138,8 @@ static CH_WAITS struct base_status end_build(struct build *b, struct qry_index i
 {
     uint64_t id = index.id;
     struct ch_env *env = b->request.server->env;
-    if (id == QRY_USERS_INDEX)
-        ch_event(env, failure ? CH_LOG_WARN : CH_LOG_INFO, "the users of %s %s%s", b->database,
-                 failure ? "cannot be indexed: " : "are indexed", failure ? failure : "");
+    if (qry_is_backfill(id))
+        BASE_TRY(qry_backfill_end(&b->request, &index, failure));
     else if (failure)
         ch_event(env, CH_LOG_WARN, "index %" PRIu64 " of %s cannot be built: %s", id, b->database,
                  failure);

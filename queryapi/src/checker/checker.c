@@ -15,7 +15,9 @@
 #include "chassis/fiber.h"
 #include "entity/rows.h"
 #include "owner.h"
+#include "partial.h"
 #include "request/server.h"
+#include "txlayer/ended.h"
 
 enum {
     BUCKETS = 1 << 16,
@@ -455,20 +457,107 @@ static CH_WAITS struct base_status run(struct checker *c)
     return look_up_owners(c);
 }
 
-struct base_status qry_check_database(const struct qry_check *check,
-                                      struct qry_check_totals *totals)
+static struct checker *checker_new(const struct qry_check *check, struct qry_check_totals *totals,
+                                   struct ch_env *env)
 {
     struct checker *c = base_calloc(1, sizeof(*c));
     *totals = (struct qry_check_totals){ 0 };
     c->check = check;
     c->totals = totals;
-    c->seed = ch_random(check->run->cluster.env);
-    struct base_status status = run(c);
-    if (!base_failed(status) && c->definitions)
-        status = qry_run_check(check->run);
+    c->seed = ch_random(env);
+    return c;
+}
+
+static void checker_free(struct checker *c)
+{
     qry_definitions_drop(c->definitions);
     base_arena_free(&c->batch.arena);
     base_arena_free(&c->scratch);
     free(c);
+}
+
+struct base_status qry_check_database(const struct qry_check *check,
+                                      struct qry_check_totals *totals)
+{
+    struct checker *c = checker_new(check, totals, check->run->cluster.env);
+    struct base_status status = run(c);
+    if (!base_failed(status) && c->definitions)
+        status = qry_run_check(check->run);
+    checker_free(c);
+    return status;
+}
+
+/* ---- for backfills: partial.h ---- */
+
+struct base_status qry_check_small(struct qry_database d, struct qry_definitions *definitions,
+                                   uint64_t timestamp, enum qry_snapshot_rows *rows)
+{
+    enum { PAGES = 8 };
+    static const uint8_t first = QRY_ROWS_COMPOSITE, end = QRY_ROWS_PROPERTY + 1;
+    static const struct qry_check silent;
+    struct txn_scan scan = { base_bytes(&first, 1), base_bytes(&end, 1) };
+    struct txn_page page = { .more = true };
+    struct base_status status = BASE_STATUS_OK;
+    struct qry_check_totals totals;
+    struct checker *c = checker_new(&silent, &totals, d.env);
+    c->take = sum_row;
+    c->definitions = definitions;
+    definitions->refs++;
+    for (int i = 0; i < PAGES && page.more && !base_failed(status); i++) {
+        status = txn_scan_live(d.txn, d.name, timestamp, &scan, d.deadline, &c->batch.arena, &page);
+        if (!base_failed(status))
+            status = take_page(c, &(struct qry_page){ .items = page.rows, .count = page.count });
+        txn_scan_advance(&scan, &page);
+    }
+    *rows = page.more || select_buckets(c) ? QRY_SNAPSHOT_UNKNOWN
+            : totals.entities              ? QRY_SNAPSHOT_COMPLETE
+                                           : QRY_SNAPSHOT_EMPTY;
+    checker_free(c);
+    return status;
+}
+
+/* Repairs a page of a space, and moves `from` past it and past the rest of a property or an index
+ * without inner keys. At the end of the space, `from` becomes empty. */
+static CH_WAITS struct base_status repair_inner_page(struct checker *c, struct base_buf *from,
+                                                     uint64_t until)
+{
+    uint8_t end = (uint8_t)(from->data[0] + 1);
+    struct txn_scan scan = { base_buf_bytes(from), base_bytes(&end, 1), .keys_only = true,
+                             .bulk = true, .limit = BATCH_ROWS };
+    struct qry_database d = database_of(c, &c->scratch);
+    struct base_bytes skipped = BASE_BYTES_EMPTY;
+    struct txn_page page;
+    base_arena_reset(d.arena);
+    BASE_TRY(txn_scan_live(d.txn, d.name, 0, &scan, d.deadline, d.arena, &page));
+    for (size_t i = 0; i < page.count; i++) {
+        struct base_bytes key = page.rows[i].key;
+        if (!skipped.len || !base_bytes_starts_with(key, skipped))
+            skipped = qry_row_without_inner_keys(c->definitions, key, d.arena);
+        if (!skipped.len && page.rows[i].timestamp <= until)
+            c->batch.rows[c->batch.count++] =
+                (struct suspect){ .entry.key = key, .flaw = QRY_FLAW_STRAY };
+    }
+    if (page.more && skipped.len && base_bytes_starts_with(page.next, skipped))
+        page.next = qry_prefix_end(d.arena, skipped);
+    base_buf_set(from, page.more && page.next.data[0] < end ? page.next : BASE_BYTES_EMPTY);
+    BASE_TRY(batch_finish(c));
+    return c->totals->left ? base_status_make(BASE_ABORTED, "clients keep writing an entity")
+                           : BASE_STATUS_OK;
+}
+
+struct base_status qry_repair_inner_keys(struct qry_run *run, const char *database, uint64_t until)
+{
+    static const uint8_t spaces[] = { QRY_ROWS_COMPOSITE, QRY_ROWS_PROPERTY };
+    const struct qry_check check = { run, database, .repair = true };
+    struct qry_check_totals totals;
+    struct base_buf from = { 0 };
+    struct checker *c = checker_new(&check, &totals, run->cluster.env);
+    struct qry_database d = database_of(c, &c->scratch);
+    struct base_status status = qry_definitions_read(d.txn, d.name, 0, d.deadline, &c->definitions);
+    for (size_t i = 0; i < sizeof(spaces); i++)
+        for (base_buf_set(&from, base_bytes(&spaces[i], 1)); from.len && !base_failed(status);)
+            status = repair_inner_page(c, &from, until);
+    base_buf_free(&from);
+    checker_free(c);
     return status;
 }

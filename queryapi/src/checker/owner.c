@@ -81,6 +81,24 @@ bool qry_row_is_abandoned(const struct qry_definitions *definitions, struct base
     return index && !qry_index_is_kept(index);
 }
 
+struct base_bytes qry_row_without_inner_keys(const struct qry_definitions *definitions,
+                                             struct base_bytes row, struct base_arena *arena)
+{
+    const struct qry_index *index = index_of(definitions, row);
+    struct base_buf prefix = { 0 };
+    struct parts parts;
+    if (is_composite(row))
+        return base_bytes(row.data,
+                          index && qry_index_is_kept(index) && qry_index_has_inner_key(index)
+                              ? 0
+                              : COMPOSITE_HEAD);
+    if (row.data[0] != QRY_ROWS_PROPERTY || !take_apart(definitions, row, arena, &parts) ||
+        qry_names_inner_key(parts.property) || base_bytes_eq(parts.property, QRY_OVERFLOW_PROPERTY))
+        return BASE_BYTES_EMPTY;
+    qry_put_property_prefix(&prefix, parts.name_space, parts.kind, parts.property);
+    return base_buf_keep(arena, &prefix);
+}
+
 const char *qry_row_describe(struct base_arena *arena, const struct qry_definitions *definitions,
                              struct base_bytes row)
 {
@@ -153,9 +171,7 @@ bool qry_entries_demanded(const struct qry_definitions *definitions, struct base
         !base_bytes_eq(qry_row_of(arena, entity->key).key, row))
         return false;
     qry_entries_of_stored(entity, definitions->indexes, definitions->count, arena, entries);
-    if (definitions->users && definitions->users->state == QRY_INDEX_READY)
-        for (size_t i = 0; i < entries->count; i++)
-            entries->items[i].unsure = false;
+    qry_entries_settle(entries, definitions->complete);
     return true;
 }
 

@@ -12,9 +12,12 @@ struct txn_key qry_owner_of(const struct qry_definitions *definitions, struct ba
                             struct base_arena *arena);
 /* Whether the row is of a failed or deleted index. Any such row may exist or not. */
 bool qry_row_is_abandoned(const struct qry_definitions *definitions, struct base_bytes row);
+/* The prefix of the row's property or composite index, if that has no inner keys. Else empty. */
+struct base_bytes qry_row_without_inner_keys(const struct qry_definitions *definitions,
+                                             struct base_bytes row, struct base_arena *arena);
 
 /* The index rows of the entity that is stored as `value` in `row`. False: it does not decode, or
- * has another key. An entry stays `unsure` only until the backfill of users is ready. */
+ * has another key. An entry stays `unsure` only until its backfill is ready. */
 bool qry_entries_demanded(const struct qry_definitions *definitions, struct base_bytes row,
                           struct base_bytes value, struct base_arena *arena,
                           struct qry_entries *entries) BASE_MUST_CHECK;

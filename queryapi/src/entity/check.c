@@ -162,6 +162,17 @@ struct base_status qry_check_key(const struct qry_scope *scope, qry_key *key,
     return check_path(key, completeness, scope->own, arena);
 }
 
+bool qry_key_is_valid_value(const qry_key *key)
+{
+    struct base_arena arena = { 0 };
+    bool valid =
+        key->n_path > 0 && !qry_key_is_incomplete(key) &&
+        (!key->partition_id || is_dimension(ch_bytes_of(key->partition_id->namespace_id), "")) &&
+        base_status_drop(check_path(key, QRY_COMPLETE_ANY, false, &arena)) == BASE_OK;
+    base_arena_free(&arena);
+    return valid;
+}
+
 /* ---- values ---- */
 
 struct checking {

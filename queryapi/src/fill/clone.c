@@ -92,16 +92,18 @@ static CH_WAITS struct base_status page_verify(void *self, struct qry_page *page
     return BASE_STATUS_OK;
 }
 
-static void last_set(struct qry_fill *fill, struct base_bytes key, struct base_bytes value)
+/* Finds a row of the last commit, or adds it with this value. */
+static struct txn_write *last_row(struct qry_fill *fill, struct base_bytes key,
+                                  struct base_bytes value)
 {
     size_t i = 0;
     while (i < fill->last_count && !base_bytes_eq(fill->last[i].key.key, key))
         i++;
     if (i == fill->last_count) {
         BASE_GROW(&fill->run->arena, fill->last, fill->last_count);
-        fill->last_count++;
+        fill->last[fill->last_count++] = (struct txn_write){ .key.key = key, .value = value };
     }
-    fill->last[i] = (struct txn_write){ .key.key = key, .value = value };
+    return &fill->last[i];
 }
 
 /* The earlier pages are verified at the end, so that not every run pays for it. */
@@ -116,8 +118,8 @@ struct base_status qry_clone_continue(struct qry_clone *clone)
                               (struct txn_scan){ .end = from, .bulk = true },
                               (struct qry_stage){ page_verify, fill }, 1));
     if (clone->settings.len) {
-        last_set(fill, QRY_SETTINGS_ROW, clone->settings);
-        last_set(fill, QRY_VERSION_ROW, QRY_VERSION_PLAIN);
+        last_row(fill, QRY_SETTINGS_ROW, BASE_BYTES_EMPTY)->value = clone->settings;
+        last_row(fill, QRY_VERSION_ROW, QRY_VERSION_PLAIN);
     }
     return qry_fill_finish(fill);
 }

@@ -5,10 +5,13 @@
 #include <sys/param.h>
 
 #include "base/search.h"
+#include "build/backfill.h"
 #include "build/build.h"
+#include "chassis/version.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "queryapi/checker.h"
+#include "run/records.h"
 #include "upkeep/upkeep.h"
 
 #define RETENTION_ROW BASE_BYTES_LIT("\0retention") /* txn_retention_set */
@@ -194,9 +197,17 @@ static void last_add(struct qry_fill *fill, const struct txn_row *row)
     BASE_GROW(arena, fill->last, fill->last_count);
     fill->last[fill->last_count++] =
         (struct txn_write){ .key.key = base_bytes_dup(arena, row->key),
-                            .value = base_bytes_eq(row->key, QRY_VERSION_ROW)
-                                         ? QRY_VERSION_PLAIN
-                                         : base_bytes_dup(arena, row->value) };
+                            .value = base_bytes_dup(arena, row->value) };
+}
+
+/* The inner keys stay complete only where every server maintains them (build/backfill.h). */
+static CH_WAITS struct base_bytes version_for(struct qry_cluster cluster, struct base_bytes source,
+                                              struct base_arena *arena)
+{
+    bool complete = base_bytes_eq(source, QRY_VERSION_KEYS_READY) &&
+                    (ch_cell_level(cluster.env) >= QRY_INNER_KEYS_LEVEL ||
+                     qry_cluster_has_level(cluster, QRY_INNER_KEYS_LEVEL, arena));
+    return complete ? source : QRY_VERSION_PLAIN;
 }
 
 static void probe_add(struct qry_fill *fill, struct base_bytes key)
@@ -231,6 +242,8 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
                 last_add(fill, &row);
             continue;
         }
+        if (base_bytes_eq(row.key, QRY_VERSION_ROW))
+            row.value = version_for(fill->run->cluster, row.value, &page->arena);
         if (fill->change)
             BASE_TRY(fill->change(fill->self, resource, row.key, &row.value, &page->arena));
         if (fill->moves && row.key.data[0] == QRY_ROWS_ENTITY)
@@ -275,11 +288,12 @@ static CH_WAITS struct base_status try_probe(struct step *s)
 }
 
 /* Deletes the mark of the state that was read, and writes the step's rows. The version changes in
- * any case, and a database without definitions has none. */
+ * any case, and a database without definitions has none. A repair adds no rows of inner keys. */
 static CH_WAITS struct base_status unmark(struct step *s, bool has_definitions)
 {
     struct qry_database d = s->database;
     struct txn_write *writes = BASE_NEW_ARRAY(d.arena, struct txn_write, s->count + 2);
+    struct base_bytes version = has_definitions ? QRY_VERSION_PLAIN : BASE_BYTES_EMPTY;
     size_t count = 0;
     for (size_t i = 0; i < s->count; i++) {
         struct txn_value own = { 0 };
@@ -287,15 +301,14 @@ static CH_WAITS struct base_status unmark(struct step *s, bool has_definitions)
             BASE_TRY(txn_get(d.txn, d.name, s->state.read_at, &s->rows[i].key, 1, d.deadline,
                              d.arena, &own, NULL));
         if (base_bytes_eq(s->rows[i].key.key, QRY_VERSION_ROW))
-            has_definitions = true;
+            version = s->repaired ? QRY_VERSION_PLAIN : s->rows[i].value;
         else if (!own.found)
             writes[count++] = s->rows[i];
     }
     writes[count++] = (struct txn_write){ .key.key = QRY_MARK_ROW, .is_delete = true };
-    writes[count++] =
-        (struct txn_write){ .key.key = QRY_VERSION_ROW,
-                            .is_delete = !has_definitions,
-                            .value = has_definitions ? QRY_VERSION_PLAIN : BASE_BYTES_EMPTY };
+    writes[count++] = (struct txn_write){ .key.key = QRY_VERSION_ROW,
+                                          .is_delete = !version.len,
+                                          .value = version };
     s->state.commit.frees = true;
     return qry_database_write(d, s->state.commit, writes, count);
 }

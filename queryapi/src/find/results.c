@@ -132,8 +132,8 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     qry_missing_reset(missing, request);
     /* With distinct_on, the next rank depends on whether this one is a result. */
     r->ahead.most = query->distinct ? 1 : page > 0 && page < AHEAD_MAX ? page : AHEAD_MAX;
-    if (query->has_user)
-        BASE_TRY(qry_users_need(request, read));
+    if (query->extras)
+        BASE_TRY(qry_backfills_need(request, read, query->extras, query->name_space, query->kind));
     /* Built-in indexes answer in any snapshot. */
     struct base_status status =
         qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &lacking);
@@ -307,8 +307,8 @@ static CH_WAITS struct base_status read_and_match(struct qry_results *r, struct 
     r->entities_read++;
     BASE_TRY(qry_output_read(own, r->read, r->query, &rank, 1, &stored, &got));
     BASE_TRY(qry_stored_entity(&stored, own->arena, &entity));
-    *first = qry_match_is_first(r->query, entity, qry_users_are_indexed(own->server, NULL), rank,
-                                own->arena);
+    *first =
+        qry_match_is_first(r->query, entity, qry_users_are_indexed(own->server), rank, own->arena);
     return BASE_STATUS_OK;
 }
 
@@ -422,7 +422,7 @@ static CH_WAITS struct base_status open_tails(struct qry_results *r)
     }
     ch_yield_if_long();
     BASE_TRY(qry_stored_entity(&ahead->stored[ahead->used], own.arena, &entity));
-    return qry_tails_open(&ahead->tails, r->query, entity, qry_users_are_indexed(own.server, NULL),
+    return qry_tails_open(&ahead->tails, r->query, entity, qry_users_are_indexed(own.server),
                           ahead->ranks[ahead->used++], &r->start, &r->end, own.arena);
 }
 

@@ -25,7 +25,7 @@ static struct base_status add_rows(struct sorting *s, const struct qry_stored *s
     struct qry_candidates *c = &s->sorter->candidates;
     const struct qry_conjunction *conjunction = c->plan->conjunction;
     struct qry_values equalities = { conjunction->equals, conjunction->equal_count };
-    bool users = c->plan->query->has_user || qry_users_are_indexed(c->request->server, NULL);
+    bool users = c->plan->query->extras || qry_users_are_indexed(c->request->server);
     struct txn_page *page = s->page;
     struct qry_entries entries;
     qry_entity *entity;

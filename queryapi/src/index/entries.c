@@ -5,7 +5,9 @@
  *
  * Limits are for what is to be stored. An entity that is stored may be over the limits of an index
  * that came later. Then this index has none of its entries, because neither a commit nor the
- * index's build could write them. So removing the entity skips what is over a limit. */
+ * index's build could write them. So removing the entity skips what is over a limit.
+ *
+ * The rows of inner keys come from a second pass, so that the first has the limits of 1.3.0. */
 #include "entries.h"
 
 #include <stdlib.h>
@@ -16,6 +18,8 @@
 #include "entity/user.h"
 
 #include "base/search.h"
+
+enum { ROW_OVERHEAD = 14 }; /* in a commit, beside its key, its value and its group's names */
 
 struct maker {
     struct base_arena *arena;
@@ -31,6 +35,8 @@ struct maker {
     bool stored;    /* the entity is stored already: nothing is refused */
     bool users;     /* are indexed */
     bool measuring; /* rows count towards the limits, but are not kept */
+    bool inner;     /* the second pass: only rows of inner keys are made, within `budget` */
+    size_t budget;
 };
 
 static struct base_status too_many(const struct maker *maker)
@@ -42,9 +48,20 @@ static struct base_status too_many(const struct maker *maker)
 /* The row cannot be stored. So an entity that is stored does not have it. */
 static struct base_status too_long(const struct maker *maker)
 {
-    return maker->stored ? BASE_STATUS_OK
-                         : BAD("entity %s: an index entry's key is longer than %d bytes",
-                               qry_key_show(maker->arena, maker->entity->key), TXN_KEY_MAX);
+    return maker->stored && !maker->inner
+               ? BASE_STATUS_OK
+               : BAD("entity %s: an index entry's key is longer than %d bytes",
+                     qry_key_show(maker->arena, maker->entity->key), TXN_KEY_MAX);
+}
+
+static struct base_status spend(struct maker *maker, size_t bytes)
+{
+    bool fits = bytes <= maker->budget;
+    maker->budget -= MIN(bytes, maker->budget);
+    return fits ? BASE_STATUS_OK
+                : BAD("entity %s has more than %d bytes of composite index entries for the keys of "
+                      "its entity values",
+                      qry_key_show(maker->arena, maker->entity->key), QRY_INNER_COMPOSITE_BYTES);
 }
 
 /* ---- collecting values ---- */
@@ -65,7 +82,7 @@ static void put_name(struct base_buf *out, const struct name *name)
     base_buf_put_bytes(out, name->own);
 }
 
-static struct base_status add_item(struct maker *maker, struct name *name, const qry_value *value)
+static struct base_status put_item(struct maker *maker, struct name *name, const qry_value *value)
 {
     if (name->outer && name->whole.len == 0) {
         base_buf_clear(&maker->scratch);
@@ -85,6 +102,22 @@ static struct base_status add_item(struct maker *maker, struct name *name, const
     return BASE_STATUS_OK;
 }
 
+/* The second pass has the other values already. */
+static struct base_status add_item(struct maker *maker, struct name *name, const qry_value *value)
+{
+    return maker->inner ? BASE_STATUS_OK : put_item(maker, name, value);
+}
+
+static struct base_status add_inner_key(struct maker *maker, const struct name *outer, qry_key *key)
+{
+    struct name name = { outer, BASE_BYTES_LIT("__key__") };
+    qry_value value = GOOGLE__DATASTORE__V1__VALUE__INIT;
+    value.value_type_case = VALUE(KEY_VALUE);
+    value.key_value = key;
+    BASE_TRY(put_item(maker, &name, &value));
+    return spend(maker, name.whole.len); /* which bounds the memory of long names */
+}
+
 static struct base_status collect(struct maker *maker, const struct name *outer,
                                   const qry_entity *entity);
 
@@ -93,6 +126,8 @@ static struct base_status collect_value(struct maker *maker, struct name *name,
 {
     if (value->exclude_from_indexes)
         return BASE_STATUS_OK;
+    if (maker->inner && qry_has_inner_key(value))
+        BASE_TRY(add_inner_key(maker, name, value->entity_value->key));
     if (maker->users && qry_is_user(value))
         BASE_TRY(add_item(maker, name, value));
     if (value->value_type_case == VALUE(ENTITY_VALUE))
@@ -159,6 +194,17 @@ static struct base_status collect_all(struct maker *maker)
     return BASE_STATUS_OK;
 }
 
+/* Begins the second pass. False: the entity overflows. */
+static bool collect_inner(struct maker *maker)
+{
+    maker->inner = maker->stored = true;
+    maker->budget = QRY_INNER_BUILT_IN_BYTES;
+    bool fits = base_status_drop(collect(maker, NULL, maker->entity)) == BASE_OK;
+    sort_items(maker);
+    maker->budget = QRY_INNER_BUILT_IN_BYTES;
+    return fits;
+}
+
 struct qry_values qry_values_find(const struct qry_values *all, struct base_bytes property)
 {
     size_t low = BASE_SEARCH(i, all->count, base_bytes_cmp(all->items[i].property, property) < 0);
@@ -181,11 +227,15 @@ static struct base_status add_entry(struct maker *maker, struct base_bytes value
 {
     if (maker->scratch.len > TXN_KEY_MAX)
         return too_long(maker);
+    if (maker->inner)
+        BASE_TRY(spend(maker, maker->scratch.len + value.len + maker->name_space.len +
+                                  qry_path_root_len(maker->path) + ROW_OVERHEAD));
     if (maker->measuring)
         return BASE_STATUS_OK;
     BASE_GROW(maker->arena, maker->entries, maker->entry_count);
     maker->entries[maker->entry_count++] =
-        (struct qry_entry){ base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)), value };
+        (struct qry_entry){ base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)), value,
+                            maker->inner ? QRY_INNER_KEYS : 0 };
     return BASE_STATUS_OK;
 }
 
@@ -211,6 +261,30 @@ static struct base_bytes neighbours_of(struct maker *maker, const struct qry_val
     return several ? base_buf_keep(maker->arena, &out) : BASE_BYTES_EMPTY;
 }
 
+static struct base_status make_property_rows(struct maker *maker, struct qry_values group)
+{
+    for (size_t at = 0; at < group.count; at++) {
+        base_buf_clear(&maker->scratch);
+        qry_put_property_prefix(&maker->scratch, maker->name_space, maker->kind,
+                                group.items[at].property);
+        base_buf_put_bytes(&maker->scratch, group.items[at].value);
+        base_buf_put_bytes(&maker->scratch, maker->path);
+        BASE_TRY(add_entry(maker, neighbours_of(maker, &group, &at, 1)));
+    }
+    return BASE_STATUS_OK;
+}
+
+static struct base_status make_all_property_rows(struct maker *maker)
+{
+    for (size_t i = 0; i < maker->item_count;) {
+        struct qry_values group = values_of(maker, maker->items[i].property);
+        if (!maker->inner || qry_names_inner_key(group.items->property))
+            BASE_TRY(make_property_rows(maker, group));
+        i += group.count;
+    }
+    return BASE_STATUS_OK;
+}
+
 /* Whether no built-in row can be too long. The ordered form at most doubles a string. */
 static bool built_in_rows_are_short(const struct maker *maker)
 {
@@ -230,18 +304,7 @@ static struct base_status make_built_in_rows(struct maker *maker)
     qry_put_kind_prefix(&maker->scratch, maker->name_space, maker->kind);
     base_buf_put_bytes(&maker->scratch, maker->path);
     BASE_TRY(add_entry(maker, BASE_BYTES_EMPTY));
-    for (size_t i = 0; i < maker->item_count;) {
-        struct qry_values group = values_of(maker, maker->items[i].property);
-        for (size_t at = 0; at < group.count; at++, i++) {
-            base_buf_clear(&maker->scratch);
-            qry_put_property_prefix(&maker->scratch, maker->name_space, maker->kind,
-                                    group.items[at].property);
-            base_buf_put_bytes(&maker->scratch, group.items[at].value);
-            base_buf_put_bytes(&maker->scratch, maker->path);
-            BASE_TRY(add_entry(maker, neighbours_of(maker, &group, &at, 1)));
-        }
-    }
-    return BASE_STATUS_OK;
+    return make_all_property_rows(maker);
 }
 
 /* Makes one row. In an ancestor index the first `ancestor` bytes of the path lead it. */
@@ -270,7 +333,7 @@ static struct base_status make_composite_row(struct maker *maker, const struct q
     }
     struct base_bytes value = neighbours_of(maker, groups, at, index->property_count);
     maker->composite_bytes += out->len + value.len;
-    if (maker->composite_bytes > QRY_COMPOSITE_BYTES_MAX)
+    if (maker->composite_bytes > QRY_COMPOSITE_BYTES_MAX && !maker->inner)
         return BAD("entity %s has more than %d bytes of composite index entries",
                    qry_key_show(maker->arena, maker->entity->key), QRY_COMPOSITE_BYTES_MAX);
     return add_entry(maker, value);
@@ -312,7 +375,7 @@ static struct base_status make_composite_rows(struct maker *maker, const struct 
     size_t rows = count_combinations(maker, index, groups);
     if (rows == 0)
         return BASE_STATUS_OK;
-    if (rows + maker->counted > QRY_ENTRIES_MAX)
+    if (rows + maker->counted > QRY_ENTRIES_MAX && !maker->inner)
         return too_many(maker);
     maker->counted += rows;
     for (;;) {
@@ -330,13 +393,30 @@ static int compare_entries(const void *a, const void *b)
     return base_bytes_cmp(((const struct qry_entry *)a)->key, ((const struct qry_entry *)b)->key);
 }
 
+/* Takes the rows that were made so far, sorted. */
+static struct qry_entries take_rows(struct maker *maker)
+{
+    struct qry_entries rows = { maker->entries, maker->entry_count };
+    if (rows.count > 1)
+        qsort(rows.items, rows.count, sizeof(*rows.items), compare_entries);
+    maker->entries = NULL;
+    maker->entry_count = 0;
+    return rows;
+}
+
+static bool applies(const struct maker *maker, const struct qry_index *index)
+{
+    return qry_index_is_kept(index) && base_bytes_eq(index->kind, maker->kind) &&
+           (!maker->inner || qry_index_has_inner_key(index));
+}
+
 static struct base_status make_rows(struct maker *maker, const struct qry_index *indexes,
                                     size_t count)
 {
     BASE_TRY(collect_all(maker));
     struct base_status status = make_built_in_rows(maker);
     for (size_t i = 0; i < count && !base_failed(status); i++) {
-        if (!qry_index_is_kept(&indexes[i]) || !base_bytes_eq(indexes[i].kind, maker->kind))
+        if (!applies(maker, &indexes[i]))
             continue;
         status = make_composite_rows(maker, &indexes[i]);
         if (maker->stored) { /* each index has the limits to itself, and ends at them */
@@ -345,8 +425,6 @@ static struct base_status make_rows(struct maker *maker, const struct qry_index 
             maker->composite_bytes = 0;
         }
     }
-    if (maker->entry_count > 1)
-        qsort(maker->entries, maker->entry_count, sizeof(*maker->entries), compare_entries);
     return status;
 }
 
@@ -364,16 +442,92 @@ static struct maker maker_of(const qry_entity *entity, bool stored, bool users,
     return maker;
 }
 
-static struct base_status make(const qry_entity *entity, bool stored, bool users,
-                               const struct qry_index *indexes, size_t count,
-                               struct base_arena *arena, struct qry_entries *out)
+/* Adds the `later` rows, which replace those with the same key. The rows in which the two lists
+ * differ depend on the extras `unsure`. */
+static void unite(struct qry_entries *rows, struct qry_entries later, unsigned unsure,
+                  struct base_arena *arena)
 {
-    struct maker maker = maker_of(entity, stored, users, arena);
-    struct base_status status = make_rows(&maker, indexes, count);
-    base_buf_free(&maker.scratch);
-    *out = (struct qry_entries){ maker.entries, maker.entry_count };
-    return status;
+    struct qry_entry *all = BASE_NEW_ARRAY(arena, struct qry_entry, rows->count + later.count);
+    size_t count = 0;
+    for (size_t i = 0, j = 0; i < rows->count || j < later.count; count++) {
+        int order = i == rows->count   ? 1
+                    : j == later.count ? -1
+                                       : compare_entries(&rows->items[i], &later.items[j]);
+        all[count] = order < 0 ? rows->items[i] : later.items[j];
+        if (order || !base_bytes_eq(rows->items[i].value, later.items[j].value))
+            all[count].unsure |= unsure;
+        i += order <= 0;
+        j += order >= 0;
+    }
+    *rows = (struct qry_entries){ all, count };
 }
+
+/* ---- inner keys ---- */
+
+/* Makes their built-in rows. False: it has made the overflow row instead. */
+static bool make_inner_built_in(struct maker *maker)
+{
+    size_t before = maker->entry_count;
+    bool fits = collect_inner(maker) && base_status_drop(make_all_property_rows(maker)) == BASE_OK;
+    maker->budget = QRY_INNER_COMPOSITE_BYTES;
+    if (fits)
+        return true;
+    struct base_buf null = { 0 };
+    qry_put_value(&null, qry_value_new(maker->arena, VALUE(NULL_VALUE)));
+    struct qry_item item = { QRY_OVERFLOW_PROPERTY, base_buf_keep(maker->arena, &null) };
+    maker->entry_count = before;
+    /* Where this row is too long, so is that of any integer. */
+    base_status_drop(make_property_rows(maker, (struct qry_values){ &item, 1 }));
+    return false;
+}
+
+/* Makes their rows in the composite indexes of one state. */
+static struct base_status make_inner_composite(struct maker *maker, const struct qry_index *indexes,
+                                               size_t count, enum qry_index_state state)
+{
+    for (size_t i = 0; i < count; i++)
+        if (indexes[i].state == state && applies(maker, &indexes[i]))
+            BASE_TRY(make_composite_rows(maker, &indexes[i]));
+    return BASE_STATUS_OK;
+}
+
+static struct base_status make_inner(struct maker *maker, const struct qry_index *indexes,
+                                     size_t count)
+{
+    if (!make_inner_built_in(maker))
+        return BASE_STATUS_OK;
+    BASE_TRY(make_inner_composite(maker, indexes, count, QRY_INDEX_READY));
+    return make_inner_composite(maker, indexes, count, QRY_INDEX_BUILDING);
+}
+
+/* The ready indexes share the budget even here, because 1.3.0 has built them without one. */
+static void make_inner_stored(struct maker *maker, const struct qry_index *indexes, size_t count)
+{
+    if (!make_inner_built_in(maker))
+        return;
+    base_status_drop(make_inner_composite(maker, indexes, count, QRY_INDEX_READY));
+    for (size_t i = 0; i < count; i++) {
+        size_t before = maker->entry_count;
+        maker->budget = QRY_INNER_COMPOSITE_BYTES;
+        if (base_status_drop(make_inner_composite(maker, &indexes[i], 1, QRY_INDEX_BUILDING)))
+            maker->entry_count = before;
+    }
+}
+
+bool qry_inner_keys_fit(const qry_entity *entity, const struct qry_index *indexes,
+                        size_t index_count, struct base_arena *arena)
+{
+    struct maker maker = maker_of(entity, true, true, arena);
+    maker.measuring = true;
+    struct base_status status = collect_all(&maker);
+    if (!base_failed(status) && (qry_extras_of(entity) & QRY_INNER_KEYS) &&
+        make_inner_built_in(&maker))
+        status = make_inner_composite(&maker, indexes, index_count, QRY_INDEX_READY);
+    base_buf_free(&maker.scratch);
+    return base_status_drop(status) == BASE_OK;
+}
+
+/* ---- an entity's rows ---- */
 
 struct base_status qry_entries_if(const qry_entity *entity, bool users,
                                   const struct qry_index *index, const struct qry_values *required,
@@ -382,6 +536,13 @@ struct base_status qry_entries_if(const qry_entity *entity, bool users,
     struct maker maker = maker_of(entity, false, users, arena);
     struct base_status status = collect_all(&maker);
     bool has = !base_failed(status);
+    if (has && (qry_extras_of(entity) & QRY_INNER_KEYS)) {
+        size_t counted = maker.counted;
+        (void)collect_inner(&maker); /* a query on inner keys has looked for overflow rows */
+        maker.counted = counted;
+        maker.budget = QRY_INNER_COMPOSITE_BYTES;
+        maker.inner = maker.stored = qry_index_has_inner_key(index);
+    }
     for (size_t i = 0; has && i < required->count; i++)
         has = maker.item_count > 0 && bsearch(&required->items[i], maker.items, maker.item_count,
                                               sizeof(*maker.items), compare_items);
@@ -392,109 +553,115 @@ struct base_status qry_entries_if(const qry_entity *entity, bool users,
     return status;
 }
 
-struct base_status qry_entries_of(const qry_entity *entity, bool users,
+struct base_status qry_entries_of(const qry_entity *entity, unsigned extras,
                                   const struct qry_index *indexes, size_t index_count,
                                   struct base_arena *arena, struct qry_entries *out)
 {
-    return make(entity, false, users, indexes, index_count, arena, out);
-}
-
-static bool has_user(const qry_value *value)
-{
-    bool has = qry_is_user(value);
-    if (value->value_type_case == VALUE(ENTITY_VALUE))
-        for (size_t i = 0; !has && i < value->entity_value->n_properties; i++)
-            has = has_user(value->entity_value->properties[i]->value);
-    if (value->value_type_case == VALUE(ARRAY_VALUE))
-        for (size_t i = 0; !has && i < value->array_value->n_values; i++)
-            has = has_user(value->array_value->values[i]);
-    return has && !value->exclude_from_indexes;
-}
-
-static bool has_users(const qry_entity *entity)
-{
-    for (size_t i = 0; i < entity->n_properties; i++)
-        if (has_user(entity->properties[i]->value))
-            return true;
-    return false;
-}
-
-/* Adds the rows `with` users to those without. The rows in which the two differ are unsure. */
-static void unite(struct qry_entries *rows, const struct qry_entries *with,
-                  struct base_arena *arena)
-{
-    struct qry_entry *all = BASE_NEW_ARRAY(arena, struct qry_entry, rows->count + with->count);
-    size_t count = 0;
-    for (size_t i = 0, j = 0; i < rows->count || j < with->count; count++) {
-        int order = i == rows->count   ? 1
-                    : j == with->count ? -1
-                                       : compare_entries(&rows->items[i], &with->items[j]);
-        all[count] = order < 0 ? rows->items[i] : with->items[j];
-        all[count].unsure = order || !base_bytes_eq(rows->items[i].value, with->items[j].value);
-        i += order <= 0;
-        j += order >= 0;
+    struct maker maker = maker_of(entity, false, extras & QRY_USERS, arena);
+    struct base_status status = make_rows(&maker, indexes, index_count);
+    *out = take_rows(&maker);
+    if (!base_failed(status) && (extras & qry_extras_of(entity) & QRY_INNER_KEYS)) {
+        status = make_inner(&maker, indexes, index_count);
+        unite(out, take_rows(&maker), 0, arena);
     }
-    *rows = (struct qry_entries){ all, count };
+    base_buf_free(&maker.scratch);
+    return status;
 }
 
 void qry_entries_of_stored(const qry_entity *entity, const struct qry_index *indexes,
                            size_t index_count, struct base_arena *arena, struct qry_entries *out)
 {
-    struct qry_entries with;
-    struct base_status status = make(entity, true, false, indexes, index_count, arena, out);
+    unsigned extras = qry_extras_of(entity);
+    struct maker maker = maker_of(entity, true, false, arena);
+    struct base_status status = make_rows(&maker, indexes, index_count);
     BASE_ASSERT(!base_failed(status));
-    if (!has_users(entity))
-        return;
-    status = make(entity, true, true, indexes, index_count, arena, &with);
-    BASE_ASSERT(!base_failed(status));
-    unite(out, &with, arena);
+    *out = take_rows(&maker);
+    if (extras & QRY_USERS) {
+        base_buf_free(&maker.scratch);
+        maker = maker_of(entity, true, true, arena);
+        status = make_rows(&maker, indexes, index_count);
+        BASE_ASSERT(!base_failed(status));
+        unite(out, take_rows(&maker), QRY_USERS, arena);
+    }
+    if (extras & QRY_INNER_KEYS) {
+        make_inner_stored(&maker, indexes, index_count);
+        unite(out, take_rows(&maker), 0, arena);
+    }
+    base_buf_free(&maker.scratch);
 }
 
-struct base_status qry_entries_of_users(const qry_entity *entity, const struct qry_index *indexes,
-                                        size_t index_count, struct base_arena *arena,
-                                        struct qry_entries *out)
+void qry_entries_settle(struct qry_entries *entries, unsigned complete)
+{
+    for (size_t i = 0; i < entries->count; i++)
+        entries->items[i].unsure &= ~complete;
+}
+
+struct base_status qry_entries_of_extra(const qry_entity *entity, enum qry_extra extra,
+                                        const struct qry_index *indexes, size_t index_count,
+                                        struct base_arena *arena, struct qry_entries *out)
 {
     struct qry_entries all;
     *out = (struct qry_entries){ 0 };
-    if (!has_users(entity))
+    if (!(qry_extras_of(entity) & extra))
         return BASE_STATUS_OK;
-    BASE_TRY(make(entity, false, true, indexes, index_count, arena, &all)); /* for its limits */
+    if (extra == QRY_INNER_KEYS) {
+        struct maker maker = maker_of(entity, true, true, arena);
+        struct base_status status = collect_all(&maker);
+        if (!base_failed(status))
+            status = make_inner(&maker, indexes, index_count);
+        base_buf_free(&maker.scratch);
+        *out = take_rows(&maker);
+        return status;
+    }
+    BASE_TRY(qry_entries_of(entity, extra, indexes, index_count, arena, &all)); /* for its limits */
     qry_entries_of_stored(entity, indexes, index_count, arena, &all);
     out->items = all.items;
     for (size_t i = 0; i < all.count; i++)
-        if (all.items[i].unsure)
+        if (all.items[i].unsure & extra)
             out->items[out->count++] = all.items[i];
     return BASE_STATUS_OK;
 }
 
-static bool is_among(uint64_t id, const uint64_t *ids, size_t count)
+/* Makes the rows of the indexes `ids`, and measures those of the ready ones. *inner: one of the
+ * former has an inner key. */
+static struct base_status make_chosen(struct maker *maker, const struct qry_index *indexes,
+                                      size_t count, const uint64_t *ids, size_t id_count,
+                                      bool *inner)
 {
-    for (size_t i = 0; i < count; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
+    for (const struct qry_index *index = indexes; index < indexes + count; index++) {
+        if (!applies(maker, index))
+            continue;
+        for (size_t i = 0; i < id_count; i++)
+            maker->measuring = maker->measuring && ids[i] != index->id;
+        *inner = *inner || (!maker->measuring && qry_index_has_inner_key(index));
+        if (!maker->measuring || index->state == QRY_INDEX_READY)
+            BASE_TRY(make_composite_rows(maker, index));
+        maker->measuring = true;
+    }
+    return BASE_STATUS_OK;
 }
 
-struct base_status qry_entries_of_index(const qry_entity *entity, bool users,
+struct base_status qry_entries_of_index(const qry_entity *entity, unsigned extras,
                                         const struct qry_index *indexes, size_t index_count,
                                         const uint64_t *ids, size_t id_count,
                                         struct base_arena *arena, struct qry_entries *out)
 {
-    struct maker maker = maker_of(entity, false, users, arena);
+    struct maker maker = maker_of(entity, false, extras & QRY_USERS, arena);
+    bool inner = false;
     maker.measuring = true;
     struct base_status status = collect_all(&maker);
     if (!base_failed(status))
         status = make_built_in_rows(&maker);
-    for (size_t i = 0; i < index_count && !base_failed(status); i++) {
-        const struct qry_index *index = &indexes[i];
-        if (!qry_index_is_kept(index) || !base_bytes_eq(index->kind, maker.kind))
-            continue;
-        maker.measuring = !is_among(index->id, ids, id_count);
-        if (!maker.measuring || index->state == QRY_INDEX_READY)
-            status = make_composite_rows(&maker, index);
+    if (!base_failed(status))
+        status = make_chosen(&maker, indexes, index_count, ids, id_count, &inner);
+    *out = (struct qry_entries){ maker.entries, maker.entry_count };
+    if (!base_failed(status) && inner && (extras & qry_extras_of(entity) & QRY_INNER_KEYS) &&
+        make_inner_built_in(&maker)) {
+        *out = take_rows(&maker);
+        status = make_chosen(&maker, indexes, index_count, ids, id_count, &inner);
+        unite(out, take_rows(&maker), 0, arena);
     }
     base_buf_free(&maker.scratch);
-    *out = (struct qry_entries){ maker.entries, maker.entry_count };
     return status;
 }
 
@@ -504,7 +671,7 @@ void qry_values_of(const qry_entity *entity, bool users, struct base_arena *aren
     struct maker maker = { .arena = arena, .entity = entity, .stored = true, .users = users };
     struct base_status status = collect(&maker, NULL, entity);
     BASE_ASSERT(!base_failed(status)); /* without limits nothing is refused */
-    sort_items(&maker);
+    (void)collect_inner(&maker);       /* as in qry_entries_if */
     base_buf_free(&maker.scratch);
     *all = (struct qry_values){ maker.items, maker.item_count };
 }

@@ -1,8 +1,8 @@
 /* entries.h: the index rows of an entity, and the difference of two entities' rows. Pure functions.
  *
  * Invariants
- * 1. The rows depend on the entity, the index definitions and `users` alone, which says whether App
- *    Engine users are indexed (build/backfill.h). They are sorted by key, and no key comes twice.
+ * 1. The rows depend on the entity, the index definitions and the `extras` that are indexed
+ *    (extras.h) alone. They are sorted by key, and no key comes twice.
  * 2. The difference deletes every row that only the old entity has. It writes every row of the new
  *    entity that the old one lacks or has with another value, or may. It holds nothing else.
  * 3. A row's value is empty unless the entity has several values of one of the row's components.
@@ -13,20 +13,20 @@
 #define QUERYAPI_ENTRIES_H
 
 #include "base/codec.h"
-#include "queryapi/ds.h"
-#include "queryapi/index.h"
+#include "extras.h"
 #include "txlayer/txlayer.h"
 
 struct qry_entry {
     struct base_bytes key, value;
-    bool unsure; /* of a stored entity: it depends on `users`, so it may be missing or differ */
+    unsigned unsure; /* the extras that it depends on: if stored, it may be missing or differ */
 };
 struct qry_entries {
     struct qry_entry *items;
     size_t count;
 };
 
-/* The indexed values of an entity, encoded, sorted by property and value, each once. In `arena`. */
+/* The indexed values of an entity, encoded, sorted by property and value, each once. In `arena`.
+ * Inner keys are among them. */
 struct qry_item {
     struct base_bytes property, value;
 };
@@ -41,7 +41,7 @@ struct qry_values qry_values_find(const struct qry_values *all, struct base_byte
 
 /* The rows of an entity to be stored, in the indexes that writes maintain. `entity` has been
  * checked. INVALID_ARGUMENT, with its key: over a limit of ds.h, or an entry's key is too long. */
-struct base_status qry_entries_of(const qry_entity *entity, bool users,
+struct base_status qry_entries_of(const qry_entity *entity, unsigned extras,
                                   const struct qry_index *indexes, size_t index_count,
                                   struct base_arena *arena,
                                   struct qry_entries *out) BASE_MUST_CHECK;
@@ -52,9 +52,14 @@ bool qry_entry_of_index(const struct qry_index *index, struct base_bytes key,
 /* All rows that a stored entity may have, for removing them. Nothing is refused. */
 void qry_entries_of_stored(const qry_entity *entity, const struct qry_index *indexes,
                            size_t index_count, struct base_arena *arena, struct qry_entries *out);
+/* Makes the rows sure that depend only on extras whose backfill is `complete`. */
+void qry_entries_settle(struct qry_entries *entries, unsigned complete);
+/* Whether the inner keys of a stored entity are within the budget of the ready indexes. */
+bool qry_inner_keys_fit(const qry_entity *entity, const struct qry_index *indexes,
+                        size_t index_count, struct base_arena *arena);
 /* The rows in the composite indexes `ids`, which are being built, in no order. Limits count these
  * together with all ready ones. To find the index to blame for a failure, ask for fewer. */
-struct base_status qry_entries_of_index(const qry_entity *entity, bool users,
+struct base_status qry_entries_of_index(const qry_entity *entity, unsigned extras,
                                         const struct qry_index *indexes, size_t index_count,
                                         const uint64_t *ids, size_t id_count,
                                         struct base_arena *arena,
@@ -65,9 +70,10 @@ struct base_status qry_entries_if(const qry_entity *entity, bool users,
                                   const struct qry_index *index, const struct qry_values *required,
                                   struct base_arena *arena,
                                   struct qry_entries *out) BASE_MUST_CHECK;
-/* The rows that a stored entity needs for its users to be indexed. */
-struct base_status qry_entries_of_users(const qry_entity *entity, const struct qry_index *indexes,
-                                        size_t index_count, struct base_arena *arena,
+/* The rows that a stored entity needs for one extra to be indexed. */
+struct base_status qry_entries_of_extra(const qry_entity *entity, enum qry_extra extra,
+                                        const struct qry_index *indexes, size_t index_count,
+                                        struct base_arena *arena,
                                         struct qry_entries *out) BASE_MUST_CHECK;
 /* Appends writes to an array with room for old.count + new.count more. */
 void qry_entries_diff(const struct qry_entries *old, const struct qry_entries *new,

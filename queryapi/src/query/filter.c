@@ -60,7 +60,7 @@ static struct base_status encode_value(struct expansion *x, struct base_bytes na
     if (qry_is_key(name))
         return encode_key(x, value, out);
     if (qry_is_user(value))
-        x->query->has_user = true;
+        x->query->extras |= QRY_USERS;
     else if (value->value_type_case == VALUE(ENTITY_VALUE))
         return BAD("An entity value is not allowed in a filter on %.*s.", BASE_FMT(name));
     if (value->value_type_case == VALUE(ARRAY_VALUE))
@@ -122,11 +122,7 @@ static struct base_status check_property_filter(struct expansion *x, const prope
     if (name.len == 0 || !filter->value)
         return BAD("A property filter needs a property and a value.");
     BASE_TRY(qry_check_indexed_name(name));
-    if (name.len > 8 && base_bytes_eq_str(base_bytes(name.data + name.len - 8, 8), ".__key__"))
-        return base_status_make(
-            BASE_UNIMPLEMENTED,
-            "The keys of entity values are not indexed, so %.*s cannot be a filter.",
-            BASE_FMT(name));
+    x->query->extras |= qry_names_inner_key(name) ? QRY_INNER_KEYS : 0;
     if (filter->op == FILTER_OP(HAS_ANCESTOR) && !qry_is_key(name))
         return BAD("HAS_ANCESTOR is for __key__, not for %.*s.", BASE_FMT(name));
     if (x->query->kind.len == 0 && !qry_is_key(name))

@@ -64,6 +64,7 @@ static struct base_status add_order(struct making *m, struct base_bytes property
 {
     struct qry_query *q = m->q;
     BASE_TRY(qry_check_indexed_name(property));
+    q->extras |= qry_names_inner_key(property) ? QRY_INNER_KEYS : 0;
     if (is_fixed(q, property) || order_of(q, property))
         return BASE_STATUS_OK;
     if (m->by_key && !has_one_key(q))
@@ -172,6 +173,7 @@ static struct base_status read_projection(struct making *m)
                 return BAD("cannot use projection on a property with an equality filter: %.*s",
                            BASE_FMT(name));
         q->projected[q->projected_count++] = name;
+        q->extras |= qry_names_inner_key(name) ? QRY_INNER_KEYS : 0;
     }
     q->output = q->projected_count > 0 ? QRY_PROJECTION
                 : in->n_projection > 0 ? QRY_KEYS

@@ -62,7 +62,7 @@ struct qry_query {
     struct base_bytes kind; /* empty: any */
     struct qry_conjunction *conjunctions;
     size_t conjunction_count;
-    bool has_user; /* a filter's value is an App Engine user */
+    unsigned extras; /* that it needs: a filter's value is a user, or it names an inner key */
     struct qry_order *orders;
     size_t order_count;
     size_t free_from;      /* orders from here on may be in any sequence and direction */

@@ -1,7 +1,9 @@
 /* catalog.c: see catalog.h. */
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uthash.h>
 
+#include "base/codec.h"
 #include "server.h"
 
 struct qry_catalog_entry {
@@ -87,7 +89,37 @@ static struct base_status take_users(struct qry_definitions *definitions, const 
                                  .since = row->timestamp,
                                  .failure = ch_bytes_of(in->failure) };
     definitions->users = users;
+    definitions->complete |= in->ready ? QRY_USERS : 0;
     return BASE_STATUS_OK;
+}
+
+static void take_inner_keys(struct qry_definitions *definitions, struct base_bytes version)
+{
+    struct qry_index keys = { .id = QRY_INNER_KEYS_INDEX, .state = QRY_INDEX_READY };
+    struct base_bytes mark;
+    if (base_bytes_eq(version, QRY_VERSION_KEYS_READY)) {
+        definitions->complete |= QRY_INNER_KEYS;
+    } else if (base_take_bytes(&version, QRY_VERSION_KEYS_BEGUN.len, &mark) &&
+               base_bytes_eq(mark, QRY_VERSION_KEYS_BEGUN) &&
+               base_take_be64(&version, &keys.since)) {
+        keys.state = version.len ? QRY_INDEX_FAILED : QRY_INDEX_BUILDING;
+        keys.failure = base_bytes_dup(&definitions->arena, version);
+    } else {
+        return;
+    }
+    definitions->inner_keys = base_arena_memdup(&definitions->arena, &keys, sizeof(keys));
+}
+
+static struct base_bytes version_value(const struct qry_index *inner_keys, struct base_arena *arena)
+{
+    enum { FAILURE_MAX = 600 }; /* bytes, because every commit reads the row */
+    struct base_buf value = { 0 };
+    if (!inner_keys || inner_keys->state == QRY_INDEX_READY)
+        return inner_keys ? QRY_VERSION_KEYS_READY : QRY_VERSION_PLAIN;
+    base_buf_put_bytes(&value, QRY_VERSION_KEYS_BEGUN);
+    base_buf_put_be64(&value, inner_keys->since);
+    base_buf_put(&value, inner_keys->failure.data, MIN(inner_keys->failure.len, FAILURE_MAX));
+    return base_buf_keep(arena, &value);
 }
 
 static struct base_status take_row(struct qry_definitions *definitions, const struct txn_row *row)
@@ -96,6 +128,7 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
     if (base_bytes_eq(row->key, QRY_VERSION_ROW)) {
         definitions->version = row->timestamp;
         definitions->filling = base_bytes_eq(row->value, QRY_VERSION_FILLING);
+        take_inner_keys(definitions, row->value);
         return BASE_STATUS_OK;
     }
     if (base_bytes_eq(row->key, QRY_SETTINGS_ROW)) {
@@ -209,7 +242,9 @@ bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t ti
     struct qry_catalog_entry *entry;
     ch_time now = ch_now(request->server->env);
     HASH_FIND_STR(request->server->catalog.all, request->database, entry);
-    bool may = !entry || entry->definitions->version > timestamp;
+    bool may = !entry || entry->definitions->version > timestamp ||
+               (entry->definitions->inner_keys &&
+                entry->definitions->inner_keys->state == QRY_INDEX_BUILDING);
     for (size_t i = 0; !may && i < entry->definitions->count; i++)
         may = entry->definitions->indexes[i].state == QRY_INDEX_BUILDING;
     if (may || now < entry->doubt_at)
@@ -222,6 +257,8 @@ static bool has_stayed(const struct qry_definitions *old, const struct qry_defin
 {
     bool kept =
         !old->filling && !new->filling &&ch_proto_equal(&old->settings->base, &new->settings->base);
+    if (old->complete & ~new->complete)
+        return false;
     for (size_t i = 0; kept && i < old->count; i++) {
         const struct qry_index *index = &old->indexes[i];
         kept = index->state != QRY_INDEX_READY;
@@ -272,13 +309,15 @@ bool qry_defines_index(const struct txn_write *row)
 /* Makes the definitions' next version: `writes` has room for the version row after its `count`. */
 static CH_WAITS struct base_status store(struct qry_request *request,
                                          const struct qry_definitions *definitions,
+                                         const struct qry_index *inner_keys,
                                          struct txn_write *writes, size_t count, bool frees)
 {
     struct txn_key version = qry_version_key();
     BASE_TRY(qry_write_check(request, definitions));
     for (size_t i = 0; i < count; i++)
         BASE_TRY(check_loadable(&writes[i]));
-    writes[count] = (struct txn_write){ .key = version, .value = QRY_VERSION_PLAIN };
+    writes[count] =
+        (struct txn_write){ .key = version, .value = version_value(inner_keys, request->arena) };
     struct txn_commit commit = { .read_timestamp = definitions->read_at,
                                  .read_keys = &version,
                                  .read_key_count = 1,
@@ -295,6 +334,11 @@ struct base_status qry_definitions_store(struct qry_request *request,
 {
     struct base_arena *arena = request->arena;
     struct txn_write *writes = BASE_NEW_ARRAY(arena, struct txn_write, count + 1);
+    if (count == 1 && indexes->id == QRY_INNER_KEYS_INDEX) {
+        struct qry_index keys = *indexes;
+        keys.since = definitions->read_at;
+        return store(request, definitions, &keys, writes, 0, false);
+    }
     for (size_t i = 0; i < count; i++)
         writes[i] = (struct txn_write){
             .key = index_key(indexes[i].id, arena),
@@ -303,7 +347,7 @@ struct base_status qry_definitions_store(struct qry_request *request,
         };
     bool frees =
         count == 1 && (indexes->state == QRY_INDEX_DELETING || indexes->state == QRY_INDEX_GONE);
-    return store(request, definitions, writes, count, frees);
+    return store(request, definitions, definitions->inner_keys, writes, count, frees);
 }
 
 struct base_status qry_settings_store(struct qry_request *request,
@@ -312,7 +356,7 @@ struct base_status qry_settings_store(struct qry_request *request,
 {
     struct txn_write writes[2] = { { .key = { .key = QRY_SETTINGS_ROW },
                                      .value = ch_proto_bytes(request->arena, &settings->base) } };
-    return store(request, definitions, writes, 1, request->frees);
+    return store(request, definitions, definitions->inner_keys, writes, 1, request->frees);
 }
 
 struct base_status qry_definitions_rewrite(struct qry_request *request, struct txn_commit *commit)
@@ -330,7 +374,8 @@ struct base_status qry_definitions_rewrite(struct qry_request *request, struct t
             BASE_GROW(request->arena, writes, count);
             writes[count++] =
                 (struct txn_write){ .key.key = page.rows[i].key, .value = page.rows[i].value };
-            if (base_bytes_eq(page.rows[i].key, QRY_VERSION_ROW))
+            if (base_bytes_eq(page.rows[i].key, QRY_VERSION_ROW) &&
+                !base_bytes_eq(page.rows[i].value, QRY_VERSION_KEYS_READY))
                 writes[count - 1].value = QRY_VERSION_PLAIN;
         }
     }

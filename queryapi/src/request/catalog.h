@@ -9,7 +9,7 @@
 #ifndef QUERYAPI_CATALOG_H
 #define QUERYAPI_CATALOG_H
 
-#include "queryapi/index.h"
+#include "index/extras.h"
 #include "strata/queryapi/v1/indexes.pb-c.h"
 #include "txlayer/txlayer.h"
 
@@ -25,8 +25,10 @@ struct qry_definitions {
     struct base_arena arena;
     struct qry_index *indexes;
     size_t count;
-    const struct qry_index *users; /* their backfill (build/backfill.h); NULL: it has not begun */
-    const qry_settings *settings;  /* never NULL */
+    /* The backfills (build/backfill.h). NULL: it has not begun. */
+    const struct qry_index *users, *inner_keys;
+    unsigned complete;            /* the extras whose backfill is ready */
+    const qry_settings *settings; /* never NULL */
 };
 
 enum {
@@ -59,8 +61,8 @@ void qry_definitions_drop(struct qry_definitions *definitions);
 /* Whether the cache suggests that an index was added or has become ready since `timestamp`. It may
  * not know of one that another server has added, so every 50 ms the answer is yes. */
 bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t timestamp);
-/* Whether the definitions at `to` have the settings and every ready index of those at `from`. False
- * if they cannot be read. */
+/* Whether the definitions at `to` have the settings and every ready index and backfill of those at
+ * `from`. False if they cannot be read. */
 bool qry_definitions_have_stayed(struct qry_request *request, uint64_t from, uint64_t to) CH_WAITS;
 
 /* Whether the database's state allows a commit that has this version in its read set. */

@@ -161,14 +161,14 @@ static CH_WAITS struct base_status oldest_expire(struct qry_database d)
     return qry_records_expire(d, &page);
 }
 
-/* A command does not follow the feature level as a service does. */
-static CH_WAITS bool has_level(struct qry_cluster cluster, struct base_arena *arena)
+bool qry_cluster_has_level(struct qry_cluster cluster, uint32_t wanted, struct base_arena *arena)
 {
     struct ch_name_entry level;
-    return base_status_drop(
+    return cluster.naming &&
+           base_status_drop(
                ch_name_get(cluster.naming, base_arena_printf(arena, CH_LEVEL_NAME, cluster.cell),
                            ch_in(cluster.env, CALL_S * CH_S), arena, &level)) == BASE_OK &&
-           strtol(base_bytes_cstr(arena, level.value), NULL, 10) >= LEVEL;
+           strtol(base_bytes_cstr(arena, level.value), NULL, 10) >= wanted;
 }
 
 void qry_heartbeat_fiber(void *arg)
@@ -180,7 +180,8 @@ void qry_heartbeat_fiber(void *arg)
     bool stored = false, last;
     do {
         base_arena_reset(&arena);
-        run->may_be_recorded = run->may_be_recorded || has_level(run->cluster, &arena);
+        run->may_be_recorded =
+            run->may_be_recorded || qry_cluster_has_level(run->cluster, LEVEL, &arena);
         last = run->ended.set;
         if (run->may_be_recorded &&
             base_status_drop(record_write(run, stored, &arena)) == BASE_OK && !stored) {

@@ -49,6 +49,10 @@ struct base_status qry_api_row_read(struct base_arena *arena, struct base_bytes 
                                     uint64_t written_at, uint64_t read_at,
                                     struct qry_api_row *row) BASE_MUST_CHECK;
 
+/* Asks the name service, because a command does not follow the feature level as a service does.
+ * False without an answer. */
+bool qry_cluster_has_level(struct qry_cluster cluster, uint32_t wanted,
+                           struct base_arena *arena) CH_WAITS;
 /* The failure of a run that somebody has cancelled. */
 struct base_status qry_cancellation(void) BASE_MUST_CHECK;
 /* Keeps the record of a command's run, which is its argument, until that has ended. */

@@ -13,7 +13,8 @@
 #include "upkeep/upkeep.h"
 
 /* An entity's rows do not grow beyond this, so that one commit can delete them. There each row also
- * has its group, which is shorter than its key. Indexes that are built later add 2 MiB. */
+ * has its group, which is shorter than its key. Indexes that are built later add 2 MiB, and
+ * inner keys 10 MiB with their groups (index/extras.h). */
 enum { ROWS_BYTES_MAX = TXN_COMMIT_MAX / 8 * 3 };
 
 /* ---- the tries' steps ---- */
@@ -129,13 +130,29 @@ static void reserve_writes(struct qry_committing *c, size_t more)
 }
 
 static int64_t bytes_of(struct base_bytes key, struct base_bytes value,
-                        const struct qry_entries *entries, bool users)
+                        const struct qry_entries *entries, unsigned extras)
 {
     size_t bytes = key.len + value.len;
     for (size_t i = 0; i < entries->count; i++)
-        if (users || !entries->items[i].unsure)
+        if (!(entries->items[i].unsure & ~extras))
             bytes += entries->items[i].key.len + entries->items[i].value.len;
     return (int64_t)bytes;
+}
+
+/* An entity that was stored with too many inner keys for the ready indexes stays writable. It may
+ * go without their rows, because the backfill cannot have passed it. */
+static struct base_status new_entries(struct qry_committing *c, const struct qry_change *change,
+                                      unsigned extras, struct qry_entries *out)
+{
+    const struct qry_definitions *all = c->definitions;
+    struct base_arena *arena = c->request->arena;
+    struct base_status status =
+        qry_entries_of(change->entity, extras, all->indexes, all->count, arena, out);
+    if (!base_failed(status) || !change->old_entity || (all->complete & QRY_INNER_KEYS) ||
+        qry_inner_keys_fit(change->old_entity, all->indexes, all->count, arena))
+        return status;
+    base_status_free(&status);
+    return qry_entries_of(change->entity, extras & QRY_USERS, all->indexes, all->count, arena, out);
 }
 
 static struct base_status add_writes(struct qry_committing *c, struct qry_change *change)
@@ -146,7 +163,7 @@ static struct base_status add_writes(struct qry_committing *c, struct qry_change
     struct txn_write row = { .key = change->row, .is_delete = !change->entity };
     if (!change->written || (!change->entity && !change->old.found))
         return status;
-    bool users = qry_users_are_indexed(c->request->server, c->definitions);
+    unsigned extras = qry_extras_indexed(c->request->server, c->definitions);
     if (change->entity) {
         row.value = change->value = qry_stored_encode(change->created, change->entity, arena);
         struct txn_value as = { .found = true, .value = row.value };
@@ -162,8 +179,7 @@ static struct base_status add_writes(struct qry_committing *c, struct qry_change
             return status;
         c->expires_unindexed |=
             qry_expires_unindexed(c->definitions->settings, change->key, change->entity, arena);
-        status = qry_entries_of(change->entity, users, c->definitions->indexes,
-                                c->definitions->count, arena, &new);
+        status = new_entries(c, change, extras, &new);
     }
     if (base_failed(status))
         return status;
@@ -171,15 +187,19 @@ static struct base_status add_writes(struct qry_committing *c, struct qry_change
         qry_entries_of_stored(change->old_entity, c->definitions->indexes, c->definitions->count,
                               arena, &old);
     struct base_bytes old_value = c->values[change - c->changes.items].value;
-    int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value, &new, users) : 0;
-    int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_value, &old, users) : 0;
-    if (new_bytes > ROWS_BYTES_MAX && new_bytes > old_bytes)
+    int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value, &new, extras) : 0;
+    int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_value, &old, extras) : 0;
+    int64_t limited = bytes_of(row.key.key, row.value, &new, QRY_USERS);
+    if (limited > ROWS_BYTES_MAX &&
+        limited > bytes_of(row.key.key, old_value, &old, extras & QRY_USERS))
         return BAD("entity %s and its index entries have more than %d MiB",
                    qry_key_show(arena, change->key), ROWS_BYTES_MAX >> 20);
     c->grown += new_bytes - old_bytes;
     reserve_writes(c, old.count + new.count + 1);
     size_t before = c->write_count + 1;
     c->writes[c->write_count++] = row;
+    if (old.count > 0)
+        qry_entries_settle(&old, c->definitions->complete);
     qry_entries_diff(&old, &new, change->row.group, c->writes, &c->write_count);
     c->index_updates += c->write_count - before;
     change->changed = true;

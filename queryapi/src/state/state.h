@@ -16,6 +16,10 @@
 #define QRY_DEFINITIONS_END BASE_BYTES_LIT("MY")
 #define QRY_VERSION_PLAIN BASE_BYTES_LIT("1")
 #define QRY_VERSION_FILLING BASE_BYTES_LIT("filling")
+/* The version also holds the state of the backfill of inner keys (build/backfill.h). The second
+ * value goes on with the backfill's `since` (8 bytes), and its failure if it has one. */
+#define QRY_VERSION_KEYS_READY BASE_BYTES_LIT("keys")
+#define QRY_VERSION_KEYS_BEGUN BASE_BYTES_LIT("backfill")
 
 /* The state now, or at a timestamp. It does not tell QRY_ABSENT from QRY_LIVE. */
 struct base_status qry_state_read(struct qry_database database, uint64_t timestamp,

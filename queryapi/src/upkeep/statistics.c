@@ -52,7 +52,7 @@ struct counting {
     struct base_arena entity; /* of the one at hand, and its index entries */
     struct tally *tallies;
     bool has_name_spaces; /* else numbers of namespaces would only repeat the others */
-    bool has_users;
+    unsigned extras;      /* that the entities have */
 };
 
 /* ---- counting ---- */
@@ -100,7 +100,7 @@ static void count_entity(struct counting *c, struct base_bytes name_space, const
     qry_entries_of_stored(entity, c->definitions->indexes, c->definitions->count, &c->entity,
                           &entries);
     for (size_t i = 0; i < entries.count; i++)
-        c->has_users = c->has_users || entries.items[i].unsure;
+        c->extras |= entries.items[i].unsure;
     for (size_t i = 0; i < STATISTICS; i++) {
         const struct statistic *of = &statistics[i];
         struct tally *tally = tally_of(c, of, of->in_name_space ? name_space : BASE_BYTES_EMPTY,
@@ -289,9 +289,8 @@ struct base_status qry_count_statistics(struct qry_round *round)
     struct base_status status = count_all(&c);
     if (!base_failed(status))
         status = store_all(&c);
-    if (!base_failed(status) && c.has_users && !definitions->users &&
-        qry_users_are_indexed(round->request.server, NULL))
-        status = qry_users_begin(&round->request);
+    if (!base_failed(status))
+        status = qry_backfills_offer(&round->request, definitions, c.extras);
     HASH_CLEAR(hh, c.tallies);
     base_arena_free(&c.arena);
     base_arena_free(&c.entity);

@@ -77,7 +77,7 @@ row('Value.blob_value Value.geo_point_value Value.key_value', 'Blobs sort among 
   const other = { key_value: { partition_id: { project_id: 'other' }, ...key('K', 'a') } };
   assert.strictEqual((await keeps('key', other)).key_value.partition_id.project_id, 'other');
 });
-row('Value.entity_value', 'Properties are indexed as `outer.inner`. Only an [App Engine user](../guide/datastore.md#queries) can also be compared as a whole. A key without a project gets the request\'s. **The key is not indexed, and a filter on `outer.__key__` is refused.**', async () => {
+row('Value.entity_value', 'Properties are indexed as `outer.inner`. Only an [App Engine user](../guide/datastore.md#queries) can also be compared as a whole. A key without a project gets the request\'s. A complete key is indexed as [`outer.__key__`](../guide/datastore.md#keys-inside-entity-values).', async () => {
   await put(key('Nested', 'a'), { v: ent({ q: int(1) }) });
   await put(key('Nested', 'b'), { v: { entity_value: { key: { path: [{ kind: 'Inner', name: 'i' }] } } } });
   const { found } = await call('Lookup', { keys: [key('Nested', 'b')] });
@@ -87,7 +87,7 @@ row('Value.entity_value', 'Properties are indexed as `outer.inner`. Only an [App
   await put(key('Nested', 'c'), { v: user });
   assert.strictEqual(await names({ kind: kind('Nested'), filter: where('v', 'EQUAL', user) }), 'c');
   await refused('INVALID_ARGUMENT', 'An entity value is not allowed', 'RunQuery', { query: { kind: kind('Nested'), filter: where('v', 'EQUAL', ent({})) } });
-  await refused('UNIMPLEMENTED', 'are not indexed', 'RunQuery', { query: { kind: kind('Nested'), filter: where('v.__key__', 'EQUAL', { key_value: key('Inner', 'i') }) } });
+  assert.strictEqual(await names({ kind: kind('Nested'), filter: where('v.__key__', 'EQUAL', { key_value: key('Inner', 'i') }) }), 'b');
 });
 row('Value.array_value ArrayValue.values', 'Each element is indexed. Arrays do not nest. An empty array is indexed as null.', async () => {
   await put(key('Array', 'a'), { v: list(int(1), int(9)) });

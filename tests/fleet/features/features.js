@@ -64,6 +64,16 @@ const IN_BACKUPS = [{
     assert.match(await client.strata('queries'), /FROM Sale WHERE customer = \?/);
   },
 }, {
+  name: 'keys inside entity values',
+  async use(client) {
+    const link = (name, i) => ({ upsert: { key: { path: [{ kind: 'Link', id: i + 1 }] }, properties: { target: { entityValue: { key: key('orders', 'File', name) } } } } });
+    await client.datastore('commit', 'orders', { mode: 'NON_TRANSACTIONAL', mutations: ['a', 'b', 'a'].map(link) });
+    await this.verify(client);
+  },
+  async verify(client) {
+    assert.deepStrictEqual(await orderIds(client, "SELECT * FROM Link WHERE target.__key__ = KEY(File, 'a')"), [1, 3]);
+  },
+}, {
   name: 'a deleted index that waits for its drop',
   index: (client, ...args) => client.strata('index', ...args, '--database', 'orders'),
   load(client) {

@@ -153,7 +153,7 @@ BED_TEST(a_filter_indexes_the_users_that_were_stored_before_the_level)
     cr_assert_str_eq(names(t, BY("DESCENDING")), "cb");
     const char *before = bed_json(t, run(t, "'limit':0")->read_time);
     bed_fails(t, RUN_QUERY, BASE_ABORTED, "begin it again", FIND_ANN,
-              ",'readOptions':{'newTransaction':{}}");
+              ",'readOptions':{'newTransaction':{'readOnly':{}}}");
     bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, "read_time", FIND_ANN,
               base_arena_printf(&t->arena, ",'readOptions':{'readTime':%s}", before));
     cr_assert_str_eq(names(t, FILTER("EQUAL", USER("ann"))), "abc");

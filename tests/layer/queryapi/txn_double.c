@@ -471,11 +471,12 @@ static void check_limits(const struct txn_commit *commit)
         struct base_bytes key = commit->writes[i].key.key;
         BASE_ASSERT(key.len > 0 && TXN__KEY_LEN(key) <= TXN_KEY_MAX);
         /* A write without a group needs all shards. So only the definitions and the notes are
-         * common, and only staging and collection write other rows so. A repair deletes so the
+         * common, and only fills and collection write other rows so. A repair deletes so the
          * rows that name no entity. */
         BASE_ASSERT(commit->writes[i].key.group.len ||
                     key.data[key.len - TXN__KEY_LEN(key)] == 'M' || !key.data[0] ||
                     !commit->read_key_count || (commit->writes[i].is_delete && is_repair(commit)) ||
+                    base_bytes_eq(commit->read_keys[0].key, BASE_BYTES_LIT("\0restoring")) ||
                     base_bytes_eq(commit->read_keys[0].key, TXN__GENERATION_KEY));
         BASE_ASSERT(commit->writes[i].value.len <= TXN_VALUE_MAX);
     }

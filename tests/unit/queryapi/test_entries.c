@@ -12,7 +12,7 @@ static struct qry_entries entries_of(const qry_entity *entity, const struct qry_
                                      size_t count)
 {
     struct qry_entries out;
-    struct base_status status = qry_entries_of(entity, true, indexes, count, &arena, &out);
+    struct base_status status = qry_entries_of(entity, QRY_USERS, indexes, count, &arena, &out);
     cr_assert(!base_failed(status), "%s", base_status_text(&status));
     for (size_t i = 1; i < out.count; i++)
         cr_assert(base_bytes_cmp(out.items[i - 1].key, out.items[i].key) < 0, "sorted, each once");
@@ -87,7 +87,7 @@ static int built(const qry_entity *entity, const struct qry_index indexes[3], si
     static const uint64_t ids[] = { 1, 2, 3 };
     struct qry_entries out;
     struct base_status status =
-        qry_entries_of_index(entity, true, indexes, 3, ids, id_count, &arena, &out);
+        qry_entries_of_index(entity, QRY_USERS, indexes, 3, ids, id_count, &arena, &out);
     int count = base_failed(status) ? -1 : (int)out.count;
     base_status_free(&status);
     return count;
