@@ -5,8 +5,8 @@
  * 2. An entity is deleted by an ordinary commit, on the condition that it still is as it was read.
  *    So one whose timestamp has just been moved stays.
  * 3. A round first goes through the property's built-in index, up to now. Entities that exclude the
- *    property from indexes are found by a walk over all entities of the kind (struct walk). Both are
- *    skip scans, so a page may cover many namespaces and kinds.
+ *    property from indexes are found by a walk over all entities of the kind (struct walk).
+ *    Both are skip scans, so a page may cover many namespaces and kinds.
  * 4. The pass through the indexes may take several rounds too. The round's place says where it goes
  *    on: the time up to which it reads (8 bytes), a row of the kind (ordered), and the index row.
  * 5. A damaged entity or kind is skipped, and the round ends with its error. An entity that

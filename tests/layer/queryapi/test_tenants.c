@@ -311,7 +311,7 @@ BED_TEST(only_the_index_that_exceeds_a_limit_fails)
     cr_assert_eq(count(t, "p", "C"), 2 * 301);
 }
 
-/* Returns whether the second index goes on from the checkpoint. The third index comes too late for the first walk. */
+/* Returns whether the second index goes on from the checkpoint. The third is too late to join. */
 static CH_WAITS bool restart_a_shared_walk(struct bed *t, const char *level, const char *project)
 {
     begin(t, level);
