@@ -148,6 +148,13 @@ static struct base_bytes group_of(const struct qry_walk *walk, struct qry_stream
         .group;
 }
 
+/* Statistics are entities that only queries of their kind find. Whoever deletes all that a query
+ * without a kind finds would be refused these. */
+static bool is_hidden(const struct qry_walk *walk, struct base_bytes suffix)
+{
+    return walk->plan->query->kind.len == 0 && base_bytes_starts_with(suffix, HIDDEN_KINDS);
+}
+
 /* The rest of the stream's range, from the target on. */
 static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream *stream)
 {
@@ -164,6 +171,8 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     scan.end = plan->unbounded ? qry_prefix_end(arena, stream->prefix)
                                : join(arena, stream->prefix, plan->upper, false);
     if (walk->at.kind == QRY_EDGE_AT) {
+        if (is_hidden(walk, target)) /* such a query always ascends */
+            target = qry_prefix_end(arena, HIDDEN_KINDS);
         struct base_bytes edge =
             join(arena, stream->prefix, target, plan->reverse != walk->at.after);
         if (!plan->reverse && base_bytes_cmp(edge, scan.start) > 0)
@@ -328,13 +337,6 @@ static bool is_time_up(struct qry_walk *walk, const struct qry_stream *stream)
               qry_walk_place(walk, &arena, &place);
     base_arena_free(&arena);
     return up;
-}
-
-/* Statistics are entities that only queries of their kind find. Whoever deletes all that a query
- * without a kind finds would be refused these. */
-static bool is_hidden(const struct qry_walk *walk, struct base_bytes suffix)
-{
-    return walk->plan->query->kind.len == 0 && base_bytes_starts_with(suffix, HIDDEN_KINDS);
 }
 
 static bool is_passed_over(const struct qry_walk *walk, const struct qry_stream *stream)
