@@ -186,6 +186,6 @@ row('__namespace__ __kind__ __property__', 'List names in order, with filters on
   const [found] = results(await run({ kind: kind('__property__'), filter }));
   assert.strictEqual(found.entity.properties.property_representation.array_value.values[0].string_value, 'INT64');
 });
-row('__Stat_Total__ __Stat_Kind__ __Stat_Ns_Total__ __Stat_Ns_Kind__', 'Counts and sizes of entities. They are computed some minutes after the first write, and then every 4 hours. Until then such a query finds nothing. If a queryserver stops within a minute of a write, the update may wait for the next write.', async () => {
+row('__Stat_Total__ __Stat_Kind__ __Stat_Ns_Total__ __Stat_Ns_Kind__', 'Counts and sizes of entities. They are computed some minutes after the first write, and then every 4 hours. Until then such a query finds nothing. If a queryserver stops within a minute of a write, the update may wait for the next write. With over 1,000 namespaces, the statistics of an unchanged namespace may keep their timestamp.', async () => {
   assert.strictEqual(await names({ kind: kind('__Stat_Kind__') }), '');
 }, 'has more statistics');
