@@ -236,6 +236,7 @@ struct base_status txn__stored_get(struct txn_client *client, const char *databa
         return status;
     *at = read_at(store, timestamp);
     store->gets++;
+    store->got += count;
     store->entity_gets += count > 0 && base_bytes_starts_with(keys[0].key, BASE_BYTES_LIT("E"));
     size_t bytes = 0;
     for (size_t n = 0; n < count; n++) { /* from the last on: in no order, says the interface */

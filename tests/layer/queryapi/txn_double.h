@@ -40,6 +40,7 @@ struct double_store {
     uint64_t counted,
         bulk_rows;    /* of scans that only count, which are not `scanned`; of bulk scans */
     size_t limit_max; /* the largest page */
+    uint64_t got;     /* keys of gets */
 };
 
 void double_init(struct double_store *store);
