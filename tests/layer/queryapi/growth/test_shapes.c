@@ -142,6 +142,11 @@ SHAPE(skewed_values, SKEWED, .requests = {
 SHAPE(skewed_values_with_their_index, SKEWED, INDEX("A", UP("a") UP("b")), .requests = {
     { WHERE("a = 0 AND b > 0"), "$(m) $(z)" },
     { WHERE("a = 0 AND b != 0"), "$(m) $(z)" },
+    { WHERE("a = 0 AND b = 1"), "$(m) $(z)" },
+    { WHERE("b = 1 AND a = 0 ORDER BY __key__ DESC"), "$(z) $(m)" },
+    { WHERE("a = 0 AND b = 1 AND state = 5"), "" },
+    { WHERE("a = 0 AND b IN ARRAY(1, 2)"), "$(m) $(z)" },
+    { TOTAL("COUNT(*) FROM A WHERE a = 0 AND b = 1"), "2" },
 })
 
 /* All have the tag 1, and neighbours share another. */
@@ -169,6 +174,10 @@ SHAPE(entity_values,
       PUT(A("$(i)"), HAS("outer", INNER(KEY(ID("B", "$(i/2)")), NUMBER("v", "$(i)")))),
       .requests = {
     { WHERE("outer.v = $(m)"), "$(m)" },
+    /* The first such query of a database waits for the backfill. */
+    { WHERE("outer.__key__ = KEY(B, 1)"), "", LINEAR },
+    { WHERE("outer.__key__ = KEY(B, $(m/2))"), "$(m) $(m+1)" },
+    { ORDER("outer.__key__ DESC LIMIT 2"), "$(z) $(z-1)" },
 })
 
 #define NAME_SPACES(rest) SELECT("__key__ FROM __namespace__ " rest)
