@@ -109,7 +109,7 @@ static bool is_served(const struct qry_declared *declared, struct qry_query conj
     struct qry_index lacking;
     return base_status_drop(qry_plans_make(&conjunction, declared->indexes, declared->count, 0,
                                            arena, &plan, &lacking)) == BASE_OK &&
-           !plan->reverse && !qry_plans_reverse_ties(&conjunction, plan);
+           plan->has_forward_cover;
 }
 
 static void conjunction_record(struct ch_env *env, struct qry_declared *declared,

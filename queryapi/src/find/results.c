@@ -92,7 +92,8 @@ static struct base_status open_walks(struct qry_results *r, enum qry_use use, si
 }
 
 /* Spares plan_composite's round trip: plans with the cached definitions, and reads their version
- * with the first page. Unless it is the cached one, the results are closed again. */
+ * with the first page. Unless it is the cached one, the results are closed again. Definitions
+ * that were read after the snapshot need no such check. */
 static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry_use use,
                                                  size_t page)
 {
@@ -103,7 +104,7 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
     struct base_status status = BASE_STATUS_OK;
     bool right = base_status_drop(plan_with(r, definitions)) == BASE_OK &&
                  base_status_drop(open_walks(r, use, page)) == BASE_OK;
-    if (right) {
+    if (right && (r->read->timestamp == 0 || definitions->read_at < r->read->timestamp)) {
         status = r->parts->sorter
                      ? qry_candidates_read_version(&r->parts->sorter->candidates, &version)
                      : qry_walk_read_version(&r->parts->walk, &version);
@@ -134,11 +135,11 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     r->ahead.most = query->distinct ? 1 : page > 0 && page < AHEAD_MAX ? page : AHEAD_MAX;
     if (query->extras)
         BASE_TRY(qry_backfills_need(request, read, query->extras, query->name_space, query->kind));
-    /* Built-in indexes answer in any snapshot. */
+    /* Built-in indexes answer in any snapshot, so a direct scan of one needs no definitions. */
     struct base_status status =
         qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &lacking);
     if (status.code == BASE_FAILED_PRECONDITION ||
-        (!base_failed(status) && qry_plans_reverse_ties(query, r->plans))) {
+        (!base_failed(status) && !qry_plans_are_direct(query, r->plans))) {
         base_status_free(&status);
         if (use != QRY_USE_PLAN) {
             qry_declared_extend(request, query);

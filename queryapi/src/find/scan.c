@@ -514,7 +514,8 @@ bool qry_walk_is_countable(const struct qry_walk *walk)
     for (size_t i = 0; i < plan->query->order_count; i++)
         if (!plan->components[i].fixed && !plan->query->orders[i].output)
             return false;
-    return plan->scan_count == 1 && !plan->checked && !plan->scans->reverses_ties && !plan->sources;
+    return plan->scan_count == 1 && !plan->checked && !plan->sources &&
+           (!plan->scans->reverses_ties || plan->suffix_count == 0);
 }
 
 /* The first rows are read as a query's are, so that a small count is served by the caches. */
@@ -555,6 +556,8 @@ struct base_status qry_walk_count(struct qry_walk *walk, size_t most)
     if (stream->started && !stream->more)
         return BASE_STATUS_OK;
     struct txn_scan scan = range_left(walk, stream);
+    if (stream->ties.plan && base_bytes_cmp(scan.start, scan.end) < 0)
+        scan = qry_ties_stored(&stream->ties, &scan, stream->prefix, &stream->arena);
     scan.count_only = scan.keys_only = true;
     scan.descending = false;
     if (walk->plan->query->kind.len == 0) {

@@ -151,6 +151,19 @@ static CH_WAITS struct base_status read_groups(struct qry_ties *ties, const stru
     return BASE_STATUS_OK;
 }
 
+struct txn_scan qry_ties_stored(const struct qry_ties *ties, const struct txn_scan *scan,
+                                struct base_bytes group, struct base_arena *arena)
+{
+    bool flipped = ties->plan->path_flipped;
+    struct txn_scan stored = *scan;
+    stored.descending = !scan->descending;
+    stored.start =
+        is_inside(scan->end, group) ? translate_bound(scan->end, group, flipped, arena) : group;
+    stored.end = is_inside(scan->start, group) ? translate_bound(scan->start, group, flipped, arena)
+                                               : qry_prefix_end(arena, group);
+    return stored;
+}
+
 /* Reads the scan's part of one group, backwards. */
 static CH_WAITS struct base_status read_in_group(struct qry_ties *ties, const struct txn_scan *scan,
                                                  struct base_bytes group, struct base_arena *arena,
@@ -158,12 +171,7 @@ static CH_WAITS struct base_status read_in_group(struct qry_ties *ties, const st
 {
     bool flipped = ties->plan->path_flipped;
     struct base_bytes behind = qry_prefix_end(arena, group);
-    struct txn_scan stored = *scan;
-    stored.descending = !scan->descending;
-    stored.start =
-        is_inside(scan->end, group) ? translate_bound(scan->end, group, flipped, arena) : group;
-    stored.end = is_inside(scan->start, group) ? translate_bound(scan->start, group, flipped, arena)
-                                               : behind;
+    struct txn_scan stored = qry_ties_stored(ties, scan, group, arena);
     *page = (struct txn_page){ .common.unread = true };
     if (base_bytes_cmp(stored.start, stored.end) < 0)
         BASE_TRY(qry_read_scan(ties->request, ties->read, &stored, arena, page));
@@ -184,6 +192,8 @@ static CH_WAITS struct base_status read_in_group(struct qry_ties *ties, const st
 struct base_status qry_ties_scan(struct qry_ties *ties, const struct txn_scan *scan,
                                  struct base_arena *arena, struct txn_page *page)
 {
+    if (ties->plan->suffix_count == 0) /* all rows are ties */
+        return read_in_group(ties, scan, ties->prefix, arena, page);
     struct txn_scan left = *scan;
     struct base_bytes *from = left.descending ? &left.end : &left.start;
     struct base_bytes group = group_of(ties, *from);

@@ -22,5 +22,9 @@ struct qry_ties {
 struct base_status qry_ties_scan(struct qry_ties *ties, const struct txn_scan *scan,
                                  struct base_arena *arena,
                                  struct txn_page *page) CH_WAITS BASE_MUST_CHECK;
+/* The scan of stored rows that reads a scan's part of one group. `group` is how their keys
+ * begin. */
+struct txn_scan qry_ties_stored(const struct qry_ties *ties, const struct txn_scan *scan,
+                                struct base_bytes group, struct base_arena *arena);
 
 #endif

@@ -1,12 +1,12 @@
 /* plan.c: see plan.h. */
 #include "plan.h"
 
+#include <sys/param.h>
+
+#include "cover.h"
 #include "cursor.h"
 #include "entity/rows.h"
 #include "sources.h"
-
-/* Comparisons of names, for one pass over all plans. Planning lets no other fiber run. */
-enum { STEPS_MAX = 20000000 };
 
 struct planning {
     size_t *steps;
@@ -15,13 +15,13 @@ struct planning {
     const struct qry_index *indexes;
     size_t index_count;
     uint64_t timestamp;
-    bool any_ties;  /* an index fits whatever the direction of its key is */
+    bool any_ties;  /* indexes suffice whatever the direction of their keys is */
     bool in_memory; /* where no index fits */
     struct base_arena *arena;
     struct qry_plan *plan;
     struct qry_order *orders; /* those that the suffix has */
     size_t order_count;
-    bool covered[QRY_SCANS_MAX + 1]; /* equalities; the ancestor is [equal_count] */
+    qry_filter_set covered; /* the equalities that its scans have so far */
 };
 
 /* ---- prefixes of built-in indexes ---- */
@@ -54,49 +54,6 @@ static void scan_property(struct planning *p, struct base_bytes property, struct
 
 /* ---- composite indexes ---- */
 
-/* Whether the index ends in the orders and the key's direction; with `reverse`, in their
- * opposites. */
-static bool index_ends_in_orders(const struct planning *p, const struct qry_index *index,
-                                 bool reverse)
-{
-    if (index->property_count < p->order_count ||
-        (!p->any_ties && (index->key_descending != reverse) != p->q->key_descending))
-        return false;
-    size_t lead = index->property_count - p->order_count;
-    for (size_t i = 0; i < p->order_count; i++)
-        if (!base_bytes_eq(index->properties[lead + i].name, p->orders[i].property) ||
-            (index->properties[lead + i].descending != reverse) != p->orders[i].descending)
-            return false;
-    return true;
-}
-
-/* Gives each leading property of the index an equality, first those that are not covered yet.
- * Returns how many become covered. 0: the index does not fit or brings nothing. */
-static size_t assign(const struct planning *p, const struct qry_index *index, size_t *equal_of)
-{
-    const struct qry_conjunction *c = p->c;
-    size_t lead = index->property_count - p->order_count, fresh = 0;
-    bool used[QRY_SCANS_MAX + 1] = { 0 };
-    if (index->ancestor && c->ancestor.len == 0)
-        return 0;
-    for (size_t i = 0; i < lead; i++) {
-        size_t best = SIZE_MAX;
-        for (size_t e = 0; e < c->equal_count; e++)
-            if (base_bytes_eq(c->equals[e].property, index->properties[i].name) && !used[e] &&
-                (best == SIZE_MAX || (p->covered[best] && !p->covered[e])))
-                best = e;
-        for (size_t e = 0; best == SIZE_MAX && e < c->equal_count; e++)
-            if (base_bytes_eq(c->equals[e].property, index->properties[i].name))
-                best = e;
-        if (best == SIZE_MAX)
-            return 0;
-        fresh += !p->covered[best] && !used[best];
-        used[best] = true;
-        equal_of[i] = best;
-    }
-    return fresh + (index->ancestor && !p->covered[c->equal_count]);
-}
-
 /* The definitions may be gone before the plan is. */
 static const struct qry_index *copy_index(const struct qry_index *index, struct base_arena *arena)
 {
@@ -111,83 +68,87 @@ static const struct qry_index *copy_index(const struct qry_index *index, struct 
     return copy;
 }
 
-static void scan_composite(struct planning *p, const struct qry_index *index,
-                           const size_t *equal_of)
+static void scan_composite(struct planning *p, const struct qry_index *index)
 {
     struct base_buf prefix = { 0 };
+    size_t lead = index->property_count - p->order_count, equal_of[QRY_INDEX_PROPERTIES_MAX];
+    p->covered |= qry_cover_assign(p->c, index, lead, p->covered, equal_of);
     qry_put_composite_prefix(&prefix, index->id, p->q->name_space);
     if (index->ancestor) {
         base_buf_put_bytes(&prefix, p->c->ancestor);
         qry_put_path_end(&prefix);
-        p->covered[p->c->equal_count] = true;
     }
-    for (size_t i = 0; i < index->property_count - p->order_count; i++) {
-        struct base_bytes value = p->c->equals[equal_of[i]].value;
-        qry_rank_put(&prefix, value, index->properties[i].descending);
-        p->covered[equal_of[i]] = true;
-    }
+    for (size_t i = 0; i < lead; i++)
+        qry_rank_put(&prefix, p->c->equals[equal_of[i]].value, index->properties[i].descending);
     add_scan(p, &prefix, copy_index(index, p->arena), BASE_BYTES_EMPTY);
 }
 
-static bool all_covered(const struct planning *p)
+static void improve(const struct planning *p, bool reverse, bool any_ties, struct qry_cover *cover)
 {
-    bool all =
-        p->plan->scan_count > 0 && (p->covered[p->c->equal_count] || p->c->ancestor.len == 0);
-    for (size_t e = 0; e < p->c->equal_count; e++)
-        all = all && p->covered[e];
-    return all;
+    const struct qry_cover_problem problem = { .query = p->q,
+                                               .conjunction = p->c,
+                                               .indexes = p->indexes,
+                                               .index_count = p->index_count,
+                                               .timestamp = p->timestamp,
+                                               .orders = p->orders,
+                                               .order_count = p->order_count,
+                                               .reverse = reverse,
+                                               .any_ties = any_ties,
+                                               .steps = p->steps };
+    if (cover->count != 1)
+        qry_cover_improve(&problem, cover);
 }
 
-/* Adds the index that covers most, until all is covered. */
-static bool cover(struct planning *p, bool reverse)
+static void scan_cover(struct planning *p, const struct qry_cover *cover)
 {
-    bool nothing_to_cover = p->c->equal_count == 0 && p->c->ancestor.len == 0;
-    memset(p->covered, 0, sizeof(p->covered));
-    p->plan->scan_count = 0;
-    while (!all_covered(p) && *p->steps <= STEPS_MAX) {
-        const struct qry_index *best = NULL;
-        size_t most = 0, equal_of[QRY_INDEX_PROPERTIES_MAX],
-               best_equal_of[QRY_INDEX_PROPERTIES_MAX];
-        for (size_t i = 0; i < p->index_count; i++) {
-            const struct qry_index *index = &p->indexes[i];
-            *p->steps += p->order_count;
-            if (!qry_index_serves(index, p->q->kind, p->timestamp) ||
-                !index_ends_in_orders(p, index, reverse))
-                continue;
-            *p->steps += index->property_count * p->c->equal_count;
-            size_t fresh = assign(p, index, equal_of);
-            if (nothing_to_cover && !index->ancestor && index->property_count == p->order_count)
-                fresh = 1;
-            if (fresh <= most)
-                continue;
-            most = fresh;
-            best = index;
-            memcpy(best_equal_of, equal_of, sizeof(equal_of));
+    for (size_t i = 0; i < cover->count; i++) {
+        if (cover->indexes[i]) {
+            scan_composite(p, cover->indexes[i]);
+            continue;
         }
-        if (!best)
-            return false;
-        scan_composite(p, best, best_equal_of);
+        size_t e = qry_filter_first(~p->covered);
+        p->covered |= qry_filter_bit(e);
+        scan_property(p, p->c->equals[e].property, p->c->equals[e].value);
     }
-    return all_covered(p);
 }
 
 /* The one index that would do: a property once, however often it is compared, since a zig-zag joins
- * these. An ascending key is left out, as in the index.yaml that Google recommends. */
-static void recommend(const struct planning *p, struct qry_index *index)
+ * these. An ascending key is left out, as in the index.yaml that Google recommends. Returns how
+ * many scans of the index the plan would join. */
+static size_t recommend(const struct qry_plan *plan, struct base_arena *arena,
+                        struct qry_index *index)
 {
-    const struct qry_conjunction *c = p->c;
-    *index = (struct qry_index){ .kind = p->q->kind,
-                                 .ancestor = c->ancestor.len > 0,
-                                 .key_descending = p->q->key_descending ||
-                                                   p->orders[p->order_count - 1].descending };
+    const struct qry_query *q = plan->query;
+    const struct qry_conjunction *c = plan->conjunction;
+    size_t scans = 1;
+    *index = (struct qry_index){ .kind = q->kind,
+                                 .ancestor = c->ancestor.len > 0 && plan->suffix_count > 0 };
     index->properties =
-        BASE_NEW_ARRAY(p->arena, struct qry_index_property, c->equal_count + p->order_count + 1);
-    for (size_t i = 0; i < c->equal_count; i++)
-        if (i == 0 || !base_bytes_eq(c->equals[i].property, c->equals[i - 1].property))
+        BASE_NEW_ARRAY(arena, struct qry_index_property, c->equal_count + plan->suffix_count + 1);
+    for (size_t i = 0, first = 0; i < c->equal_count; i++) {
+        if (i == 0 || !base_bytes_eq(c->equals[i].property, c->equals[first].property)) {
             index->properties[index->property_count++].name = c->equals[i].property;
-    for (size_t i = 0; i < p->order_count; i++)
+            first = i;
+        }
+        scans = MAX(scans, i - first + 1);
+    }
+    for (size_t i = 0; i < q->order_count; i++) {
+        if (plan->components[i].fixed)
+            continue;
         index->properties[index->property_count++] =
-            (struct qry_index_property){ p->orders[i].property, p->orders[i].descending };
+            (struct qry_index_property){ q->orders[i].property, q->orders[i].descending };
+        index->key_descending = q->key_descending || q->orders[i].descending;
+    }
+    return scans;
+}
+
+const struct qry_index *qry_plan_better_index(const struct qry_plan *plan, struct base_arena *arena)
+{
+    struct qry_index index;
+    if (plan->scan_count == 1 || recommend(plan, arena, &index) >= plan->scan_count ||
+        index.property_count >= QRY_INDEX_PROPERTIES_MAX)
+        return NULL;
+    return base_arena_memdup(arena, &index, sizeof(index));
 }
 
 struct base_status qry_plans_refuse(const struct qry_index *index)
@@ -216,11 +177,8 @@ static void use_directions(struct planning *p, bool reverse, bool path_flipped)
 static void scan_missing(struct planning *p, const struct qry_index *missing)
 {
     struct qry_index index = *missing;
-    size_t equal_of[QRY_INDEX_PROPERTIES_MAX] = { 0 };
     index.key_descending = p->q->key_descending;
-    p->plan->scan_count = 0;
-    (void)assign(p, &index, equal_of);
-    scan_composite(p, &index, equal_of);
+    scan_composite(p, &index);
     use_directions(p, false, index.key_descending);
     p->plan->sources = BASE_NEW(p->arena, struct qry_sources);
     p->plan->sources->missing = *missing;
@@ -231,13 +189,14 @@ static struct base_status choose_scans(struct planning *p, struct qry_index *mis
 {
     const struct qry_conjunction *c = p->c;
     bool plain = c->equal_count == 0 && c->ancestor.len == 0;
-    /* By key: the kind's rows, or a join of equalities; the ancestor is a range of paths. */
+    struct qry_cover cover = { 0 };
+    /* By key: the kind's rows, or those of the equalities; the ancestor is a range of paths. */
     if (p->order_count == 0) {
-        use_directions(p, p->q->key_descending, false);
-        for (size_t e = 0; e < c->equal_count; e++)
-            scan_property(p, c->equals[e].property, c->equals[e].value);
+        improve(p, false, true, &cover);
+        scan_cover(p, &cover);
         if (c->equal_count == 0)
             scan_entities(p);
+        use_directions(p, p->q->key_descending, false);
         return BASE_STATUS_OK;
     }
     bool descending = p->orders[0].descending;
@@ -246,15 +205,22 @@ static struct base_status choose_scans(struct planning *p, struct qry_index *mis
         use_directions(p, descending, descending != p->q->key_descending);
         return BASE_STATUS_OK;
     }
-    for (int reverse = 0; reverse < 2; reverse++)
-        if (cover(p, reverse)) {
-            use_directions(p, reverse, p->q->key_descending != reverse);
-            return BASE_STATUS_OK;
-        }
-    if (*p->steps > STEPS_MAX)
+    improve(p, false, false, &cover);
+    p->plan->has_forward_cover = cover.count > 0;
+    improve(p, true, false, &cover);
+    if (p->any_ties || cover.count > 0) { /* reversing ties costs less than joining another scan */
+        improve(p, false, true, &cover);
+        improve(p, true, true, &cover);
+    }
+    if (cover.count > 0) {
+        scan_cover(p, &cover);
+        use_directions(p, cover.reverse, p->q->key_descending != cover.reverse);
+        return BASE_STATUS_OK;
+    }
+    if (*p->steps > QRY_PLAN_STEPS_MAX)
         return BAD("It takes too long to choose among the indexes that fit the query: use fewer "
                    "filters, or delete indexes.");
-    recommend(p, missing);
+    (void)recommend(p->plan, p->arena, missing);
     if (!p->in_memory || missing->property_count > QRY_INDEX_PROPERTIES_MAX)
         return qry_plans_refuse(missing);
     scan_missing(p, missing);
@@ -295,7 +261,7 @@ void qry_plan_begin_at(struct qry_plan *plan, struct base_bytes rank, struct bas
         raise_lower(plan, base_buf_keep(arena, &stored));
 }
 
-/* Bounds on paths are used with built-in rows only, and these store paths ascending. */
+/* For a plan whose suffix is only the path, which is never flipped there. */
 static void bound_paths(struct planning *p)
 {
     const struct qry_range *range = p->plan->key_range;
@@ -460,7 +426,7 @@ static struct base_status plan_any_sequence(const struct planning *all, struct q
     uint64_t *tried = BASE_NEW_ARRAY(all->arena, uint64_t, 2 * all->index_count + 1);
     size_t tried_count = 0;
     (void)is_tried(&own, q->order_count, tried, &tried_count);
-    for (size_t i = 0; i < 2 * all->index_count && *all->steps <= STEPS_MAX; i++) {
+    for (size_t i = 0; i < 2 * all->index_count && *all->steps <= QRY_PLAN_STEPS_MAX; i++) {
         struct sequence sequence;
         struct qry_index unused;
         if (!take_sequence(q, &all->indexes[i / 2], i % 2, all->arena, &sequence) ||
@@ -523,11 +489,10 @@ bool qry_plans_make_in_memory(const struct qry_query *q, const struct qry_index 
     return base_status_drop(plan_all(&all, plans, &missing)) == BASE_OK;
 }
 
-bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans)
+bool qry_plans_are_direct(const struct qry_query *query, const struct qry_plan *plans)
 {
     for (size_t i = 0; i < query->conjunction_count; i++)
-        for (size_t k = 0; k < plans[i].scan_count; k++)
-            if (plans[i].scans[k].reverses_ties)
-                return true;
-    return false;
+        if (plans[i].scan_count > 1 || plans[i].scans->reverses_ties)
+            return false;
+    return true;
 }

@@ -4,7 +4,7 @@
  * A plan is one or more scans of index ranges. Their rows all end in the same suffix: the values
  * that order the results, then the path. With one scan, its rows are the results. With several, the
  * results are the suffixes that all scans hold. A zig-zag join finds them: each scan skips to where
- * another one is. Invariants:
+ * another one is. cover.h chooses the indexes. Invariants:
  * 1. Every row of a scan's range satisfies the ancestor and the equalities that the scan covers.
  *    Together the scans cover all. What the inequalities ask for beyond the range is checked on the
  *    suffix, and a row that fails tells where the next one can be (position.h). Nothing is sorted
@@ -50,6 +50,7 @@ struct qry_plan {
     bool unbounded;                 /* no upper */
     bool within_ancestor;           /* so are all paths between the two */
     struct qry_sources *sources;    /* not NULL: its one scan is of an index that is missing */
+    bool has_forward_cover; /* composite indexes could serve its orders, read as they are stored */
 };
 
 /* Makes a plan for each conjunction. Uses the composite indexes that are ready in a snapshot at
@@ -70,7 +71,10 @@ bool qry_plans_make_in_memory(const struct qry_query *query, const struct qry_in
 struct base_status qry_plans_refuse(const struct qry_index *missing) BASE_MUST_CHECK;
 /* Narrows a plan without fixed components to the ranks from this first value on. */
 void qry_plan_begin_at(struct qry_plan *plan, struct base_bytes rank, struct base_arena *arena);
-/* Whether some scan reverses ties. Another index may spare it that. */
-bool qry_plans_reverse_ties(const struct qry_query *query, const struct qry_plan *plans);
+/* Whether each plan is one scan that reverses no ties. Then no further index could improve them. */
+bool qry_plans_are_direct(const struct qry_query *query, const struct qry_plan *plans);
+/* The recommended index, in `arena`, if the plan would join fewer scans with it; or NULL. */
+const struct qry_index *qry_plan_better_index(const struct qry_plan *plan,
+                                              struct base_arena *arena);
 
 #endif

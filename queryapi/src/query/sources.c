@@ -83,15 +83,15 @@ static struct qry_query *new_query(const struct choosing *ch)
     return q;
 }
 
-/* The query was made for the index, so it has a plan. */
+/* The query was made for the indexes, so it has a plan. */
 static struct qry_plan *plan_of(const struct choosing *ch, struct qry_query *q,
-                                const struct qry_index *index)
+                                const struct qry_index *indexes, size_t count)
 {
     struct qry_plan *plan;
     struct qry_index missing;
     q->free_from = q->order_count;
     struct base_status status =
-        qry_plans_make(q, index, index ? 1 : 0, ch->timestamp, ch->arena, &plan, &missing);
+        qry_plans_make(q, indexes, count, ch->timestamp, ch->arena, &plan, &missing);
     BASE_ASSERT(!base_failed(status));
     return plan;
 }
@@ -100,7 +100,7 @@ static struct qry_plan *by_equalities(const struct choosing *ch)
 {
     struct qry_query *q = new_query(ch);
     *q->conjunctions = *ch->plan->conjunction;
-    return plan_of(ch, q, NULL);
+    return plan_of(ch, q, ch->indexes, ch->index_count);
 }
 
 /* `each_value`: an entity comes for each of its values, in the order's direction. */
@@ -129,7 +129,7 @@ static struct qry_plan *by_order(const struct choosing *ch, const struct qry_ord
                                 properties[i].descending != reverse,
                                 each_value && i == choice.lead };
     q->key_descending = choice.index.key_descending != reverse;
-    return plan_of(ch, q, choice.index.id ? &choice.index : NULL);
+    return plan_of(ch, q, &choice.index, choice.index.id ? 1 : 0);
 }
 
 void qry_sources_make(const struct qry_plan *plan, const struct qry_index *indexes,

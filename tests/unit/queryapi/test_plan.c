@@ -172,7 +172,7 @@ Test(plan, directions_of_the_key)
         struct qry_plan *out;
         struct base_status status = plan(cases[i].query, cases[i].indexes, &query, &out);
         cr_assert(!base_failed(status), "case %zu: %s", i, base_status_text(&status));
-        cr_assert_eq(qry_plans_reverse_ties(&query, out), cases[i].reverses_ties, "case %zu", i);
+        cr_assert_eq(out->scans->reverses_ties, cases[i].reverses_ties, "case %zu", i);
         cr_assert_eq(query.key_descending, cases[i].query == implied, "case %zu", i);
     }
 }
