@@ -96,7 +96,7 @@ static bool scan(const struct table *table, struct oracle *oracle)
             }
         }
     BASE_ASSERT(!oracle || oracle_is_at_end(oracle));
-    base_buf_free(&at.key);
+    tab_entries_free(&at);
     base_buf_free(&encoded);
     base_buf_free(&plain);
     return !at.malformed;
@@ -128,7 +128,7 @@ static void seek(const struct table *table, struct oracle *oracle, bool before)
         oracle_seek(oracle, key.data, key.len, before);
         BASE_ASSERT(found ? is_at(oracle, &at) : oracle_is_at_end(oracle));
     }
-    base_buf_free(&at.key);
+    tab_entries_free(&at);
 }
 
 static bool table_check(struct base_bytes bytes, bool damaged)

@@ -227,6 +227,8 @@ struct memtable_iter {
     struct tab_iter base;
     struct tab_memtable *memtable;
     struct node *at;
+    int levels;                      /* of `finger`; 0: the cursor has never moved backwards */
+    struct node *finger[HEIGHT_MAX]; /* the path of its last search */
 };
 
 static void show(struct memtable_iter *iter, struct node *node)
@@ -240,16 +242,30 @@ static void show(struct memtable_iter *iter, struct node *node)
     }
 }
 
+/* As find_before, by a finger search. Nodes have no backward links, but a key near the last one
+ * costs only a few comparisons. */
+static struct node *find_near(struct memtable_iter *iter, struct base_bytes key)
+{
+    struct node *head = iter->memtable->head;
+    for (int level = 0; level < iter->levels; level++) {
+        struct node *at = iter->finger[level];
+        if ((at == head || is_before(at, key)) && !is_before(NEXT(at, level), key))
+            return descend(at, level, key, iter->finger);
+    }
+    iter->levels = iter->memtable->height;
+    return descend(head, iter->levels, key, iter->finger);
+}
+
 static void iter_seek(struct tab_iter *base, struct base_bytes key)
 {
     struct memtable_iter *iter = (struct memtable_iter *)base;
-    show(iter, NEXT(find_before(iter->memtable, key), 0));
+    show(iter, NEXT(iter->levels ? find_near(iter, key) : find_before(iter->memtable, key), 0));
 }
 
 static void iter_seek_before(struct tab_iter *base, struct base_bytes key)
 {
     struct memtable_iter *iter = (struct memtable_iter *)base;
-    show(iter, find_before(iter->memtable, key));
+    show(iter, find_near(iter, key));
 }
 
 static void iter_seek_last(struct tab_iter *base)

@@ -15,6 +15,10 @@ struct tab_merge {
     uint64_t moves;
     bool failed;
     bool twice; /* both have the same key */
+    /* What tab_merge_before has found in each source; empty: nothing. A source that has no part in
+     * a row is not sought for it, so a backward step makes no more seeks with more sources. */
+    struct base_buf *before;
+    const struct base_buf *greatest; /* of them; NULL: they tell nothing about the next search */
     struct tab_iter *sources[];
 };
 
@@ -33,6 +37,9 @@ void tab_merge_free(struct tab_merge *merge)
         return;
     for (size_t i = 0; i < merge->count; i++)
         tab_iter_free(merge->sources[i]);
+    for (size_t i = 0; merge->before && i < merge->count; i++)
+        base_buf_free(&merge->before[i]);
+    free(merge->before);
     free(merge);
 }
 
@@ -131,28 +138,51 @@ const struct tab_iter *tab_merge_at(const struct tab_merge *merge)
     return merge->failed ? NULL : merge->best;
 }
 
-bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t seq,
-                      struct base_bytes older_key, struct base_buf *found)
+static bool is_less(const struct base_buf *found, struct base_bytes key)
 {
-    bool any = false;
-    base_buf_clear(found);
+    return base_bytes_cmp(base_buf_bytes(found), key) < 0;
+}
+
+bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t seq,
+                      struct base_bytes older_key, struct base_bytes *found)
+{
+    bool goes_on = merge->greatest && !seq && key.len && !is_less(merge->greatest, key);
+    if (!merge->before)
+        merge->before = base_calloc(merge->count + 1, sizeof(*merge->before));
+    const struct base_buf *greatest = merge->before;
     for (size_t i = 0; i < merge->count; i++) {
         struct tab_iter *source = merge->sources[i];
+        struct base_buf *before = &merge->before[i];
+        if (goes_on && before != merge->greatest && is_less(before, key))
+            continue;
         if (source->seq_max < seq)
             tab_iter_seek_before(source, older_key);
         else if (!key.len)
             tab_iter_seek_last(source);
         else
             tab_iter_seek_before(source, key);
-        if (base_failed(source->status))
-            merge->failed = true;
-        if (!source->valid || (any && base_bytes_cmp(source->key, base_buf_bytes(found)) <= 0))
-            continue;
-        base_buf_set(found, source->key);
-        any = true;
+        merge->failed |= base_failed(source->status);
+        base_buf_set(before, source->valid ? source->key : BASE_BYTES_EMPTY);
     }
+    for (size_t i = 1; i < merge->count; i++)
+        if (is_less(greatest, base_buf_bytes(&merge->before[i])))
+            greatest = &merge->before[i];
     merge->best = merge->second = NULL;
-    return any && !merge->failed;
+    merge->greatest = seq ? NULL : greatest;
+    *found = base_buf_bytes(greatest);
+    return found->len && !merge->failed;
+}
+
+void tab_merge_seek_found(struct tab_merge *merge, struct base_bytes key)
+{
+    for (size_t i = 0; i < merge->count; i++) {
+        if (merge->greatest && is_less(&merge->before[i], key))
+            merge->sources[i]->valid = false;
+        else
+            tab_iter_seek(merge->sources[i], key);
+    }
+    merge->moves++;
+    choose(merge);
 }
 
 uint64_t tab_merge_moves(const struct tab_merge *merge)

@@ -318,19 +318,21 @@ bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *r
 bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes before, bool from_end,
                              struct base_bytes *row)
 {
-    struct base_buf *found = &reader->qualifier;
+    struct base_bytes found;
     struct base_buf start = { 0 };
     const struct tab_range_delete *range = NULL;
     base_buf_clear(&reader->scratch);
-    if (!from_end)
+    if (!from_end && reader->in_row && base_bytes_eq(before, base_buf_bytes(&reader->plain)))
+        base_buf_put_bytes(&reader->scratch, base_buf_bytes(&reader->row));
+    else if (!from_end)
         tab_key_put_row(&reader->scratch, before);
     /* In a deleted range it looks again, and then older sources begin before that range. */
     for (;;) {
         reader->in_row = false;
         if (!tab_merge_before(reader->merge, base_buf_bytes(&reader->scratch),
-                              range ? range->seq : 0, base_buf_bytes(&start), found) ||
-            tab_key_is_change(base_buf_bytes(found)) || !enter_row(reader, base_buf_bytes(found)) ||
-            reader->covering == range || tab_key_seq(base_buf_bytes(found)) >= reader->row_deleted)
+                              range ? range->seq : 0, base_buf_bytes(&start), &found) ||
+            tab_key_is_change(found) || !enter_row(reader, found) || reader->covering == range ||
+            tab_key_seq(found) >= reader->row_deleted)
             break;
         range = reader->covering;
         encode_row(&start, range->start);
@@ -338,7 +340,7 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
     }
     base_buf_free(&start);
     if (reader->in_row)
-        tab_row_reader_rewind(reader);
+        tab_merge_seek_found(reader->merge, base_buf_bytes(&reader->row));
     *row = base_buf_bytes(&reader->plain);
     return reader->in_row;
 }

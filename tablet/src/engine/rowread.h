@@ -110,7 +110,8 @@ void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row) C
 /* Moves to the next row that has entries, though perhaps no live cell. False: the end, or a
  * failure. *row is its key, not encoded, valid until the next row. */
 bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *row) CH_WAITS;
-/* Moves to the last row before `before` (from_end: the last of all). */
+/* Moves to the last row before `before` (from_end: the last of all). The reader cannot move to a
+ * later row afterwards, except by this function. */
 bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes before, bool from_end,
                              struct base_bytes *row) CH_WAITS;
 bool tab_row_reader_next_cell(struct tab_row_reader *reader, struct tab_cell_view *cell) CH_WAITS;

@@ -51,6 +51,26 @@ bool tab_block_unpack(struct base_bytes stored, uint8_t *out)
 
 /* ---- entries ---- */
 
+enum { DECODED_MAX = 17 /* a restart interval, and one more */, DECODED_KEY_BYTES = 4096 };
+
+/* Consecutive entries that the last backward search has decoded. A key can be decoded only from its
+ * restart on, so without them each step of a backward scan would begin there. */
+struct tab_decoded {
+    size_t count, key_bytes;
+    size_t at; /* where the last search among them ended */
+    struct {
+        struct base_bytes key, value;
+    } entries[DECODED_MAX];
+    uint8_t keys[DECODED_KEY_BYTES];
+};
+
+void tab_entries_free(struct tab_entries *at)
+{
+    base_buf_free(&at->key);
+    free(at->decoded);
+    at->decoded = NULL;
+}
+
 void tab_entries_open(struct tab_entries *at, struct base_bytes contents)
 {
     size_t restarts = contents.len < 4 ? 0 : base_get_le32(contents.data + contents.len - 4);
@@ -60,6 +80,8 @@ void tab_entries_open(struct tab_entries *at, struct base_bytes contents)
     at->restarts = at->malformed ? 1 : restarts;
     at->end = at->malformed ? 0 : contents.len - 4 * (restarts + 1);
     at->next = at->key.len = 0;
+    if (at->decoded)
+        at->decoded->count = 0;
 }
 
 /* The entry at `offset`: lens[] gets its three numbers. Returns its key bytes; NULL: malformed. */
@@ -117,8 +139,45 @@ static void restart_before(struct tab_entries *at, const struct base_bytes *key)
     at->key.len = 0;
 }
 
+/* Adds the current entry. If it does not fit, the earlier ones are dropped. */
+static void keep_decoded(struct tab_entries *at)
+{
+    struct tab_decoded *d = at->decoded;
+    if (d->count == DECODED_MAX || d->key_bytes + at->key.len > DECODED_KEY_BYTES)
+        d->count = d->key_bytes = 0;
+    if (at->key.len > DECODED_KEY_BYTES)
+        return;
+    d->at = d->count++;
+    memcpy(d->keys + d->key_bytes, at->key.data, at->key.len);
+    d->entries[d->at].key = base_bytes(d->keys + d->key_bytes, at->key.len);
+    d->entries[d->at].value = at->value;
+    d->key_bytes += at->key.len;
+}
+
+/* Goes to the first entry >= key, or to the one `before` it. False: not both are decoded. */
+static bool seek_decoded(struct tab_entries *at, struct base_bytes key, bool before)
+{
+    struct tab_decoded *d = at->decoded;
+    if (!d || d->count == 0 || at->malformed)
+        return false;
+    size_t i = d->at;
+    while (i > 0 && base_bytes_cmp(d->entries[i - 1].key, key) >= 0)
+        i--;
+    while (i >= d->at && i < d->count && base_bytes_cmp(d->entries[i].key, key) < 0)
+        i++;
+    if (i == 0 || i == d->count)
+        return false;
+    d->at = i;
+    base_buf_set(&at->key, d->entries[i - before].key);
+    at->value = d->entries[i - before].value;
+    at->next = (size_t)(at->value.data - at->data) + at->value.len;
+    return true;
+}
+
 bool tab_entries_seek(struct tab_entries *at, struct base_bytes key)
 {
+    if (seek_decoded(at, key, false))
+        return true;
     restart_before(at, &key);
     while (tab_entries_next(at))
         if (base_bytes_cmp(base_buf_bytes(&at->key), key) >= 0)
@@ -126,13 +185,22 @@ bool tab_entries_seek(struct tab_entries *at, struct base_bytes key)
     return false;
 }
 
-/* A key can be decoded only from its restart on, so this counts the steps and takes them again. */
 bool tab_entries_seek_before(struct tab_entries *at, const struct base_bytes *key)
 {
+    if (key && seek_decoded(at, *key, true))
+        return true;
+    if (!at->decoded)
+        at->decoded = base_malloc(sizeof(*at->decoded));
+    at->decoded->count = at->decoded->key_bytes = 0;
     restart_before(at, key);
     size_t restart = at->next, steps = 0;
-    while (tab_entries_next(at) && (!key || base_bytes_cmp(base_buf_bytes(&at->key), *key) < 0))
-        steps++;
+    for (; tab_entries_next(at); steps++) {
+        keep_decoded(at);
+        if (key && base_bytes_cmp(base_buf_bytes(&at->key), *key) >= 0)
+            break;
+    }
+    if (key && seek_decoded(at, *key, true))
+        return true;
     at->next = restart;
     for (size_t i = 0; i < steps; i++)
         tab_entries_next(at);
@@ -177,7 +245,7 @@ struct tab_index *tab_index_parse(struct base_bytes contents, uint64_t table_len
         key_bytes += at.key.len;
         block->key_end = (uint32_t)key_bytes;
     }
-    base_buf_free(&at.key);
+    tab_entries_free(&at);
     if (sound && key_bytes <= UINT32_MAX)
         return index;
     free(index);

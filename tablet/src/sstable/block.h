@@ -33,16 +33,18 @@ bool tab_block_unpack(struct base_bytes stored, uint8_t *out) BASE_MUST_CHECK;
 
 /* ---- a cursor in a block's contents. A move returns whether it has found an entry. ---- */
 struct tab_entries {
-    struct base_buf key; /* the caller frees it */
+    struct base_buf key;
     struct base_bytes value;
     bool malformed;
     /* private */
     const uint8_t *data;
     size_t next, end, restarts;
+    struct tab_decoded *decoded;
 };
 /* Stands before the first entry of `contents`, which is lent. `at` is zeroed, or was used
  * before. */
 void tab_entries_open(struct tab_entries *at, struct base_bytes contents);
+void tab_entries_free(struct tab_entries *at);
 bool tab_entries_next(struct tab_entries *at);
 bool tab_entries_seek(struct tab_entries *at, struct base_bytes key); /* the first entry >= key */
 /* The last entry < *key; NULL: the last of all. */

@@ -67,9 +67,12 @@ bool tab_merge_load(struct tab_merge *merge) CH_WAITS;
 const struct tab_iter *tab_merge_at(const struct tab_merge *merge);
 /* Finds the greatest key smaller than `key` in any source (empty: the greatest of all). Sources
  * that have only numbers below `seq` are searched before `older_key` instead. Seek the merge again
- * afterwards. False: there is none, or a source failed. */
+ * afterwards. False: there is none, or a source failed. *found is valid until the next such call.
+ * Entries that were added since the first call may be missed. */
 bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t seq,
-                      struct base_bytes older_key, struct base_buf *found) CH_WAITS;
+                      struct base_bytes older_key, struct base_bytes *found) CH_WAITS;
+/* A cheaper seek after tab_merge_before. The merge may leave out entries behind the one found. */
+void tab_merge_seek_found(struct tab_merge *merge, struct base_bytes key) CH_WAITS;
 /* How often the merge has stepped or sought, which is a measure of its work. */
 uint64_t tab_merge_moves(const struct tab_merge *merge);
 /* OK, or a copy of the first failed source's status. */

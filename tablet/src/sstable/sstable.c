@@ -322,7 +322,7 @@ static void iter_free(struct tab_iter *iter)
     cursor_t *cursor = (cursor_t *)iter;
     if (cursor->has_index)
         index_leave(cursor);
-    base_buf_free(&cursor->entries.key);
+    tab_entries_free(&cursor->entries);
     tab_ahead_drop(&cursor->ahead);
     tab_sstable_unref(cursor->file);
     free(cursor);

@@ -65,6 +65,16 @@ static void check_keys(const char *const *keys, size_t count)
             cr_assert(tab_entries_seek_before(&at, NULL) && is_at(keys[i]));
         last = number;
     }
+    for (size_t number = table->count, i = count; number-- > 0;) { /* as a backward scan does */
+        struct base_bytes key = BASE_BYTES_EMPTY;
+        enter(&table->blocks[number]);
+        while (tab_entries_seek_before(&at, key.len ? &key : NULL)) {
+            key = base_bytes_str(keys[--i]);
+            cr_assert(is_at(keys[i]) && tab_entries_seek(&at, key) && is_at(keys[i]));
+            cr_assert(!tab_entries_next(&at) || is_at(keys[i + 1]));
+        }
+        cr_assert(number > 0 || i == 0);
+    }
 }
 
 enum { MANY = 1000 };

@@ -348,3 +348,56 @@ Test(rowread, a_malformed_key_is_data_loss)
 {
     in_fiber(read_malformed);
 }
+
+static const struct tab_iter_ops *uncounted;
+static size_t seeks;
+
+static CH_WAITS void counted_seek(struct tab_iter *iter, struct base_bytes key)
+{
+    seeks++;
+    uncounted->seek(iter, key);
+}
+
+static CH_WAITS void counted_seek_before(struct tab_iter *iter, struct base_bytes key)
+{
+    seeks++;
+    uncounted->seek_before(iter, key);
+}
+
+static void read_backwards(void *arg)
+{
+    CH_FIBER_ENTRY();
+    enum { MANY = 8, ROWS = 200 };
+    struct tab_iter *iters[MANY];
+    struct tab_iter_ops ops;
+    struct tab_row_reader reader;
+    struct base_buf key = { 0 };
+    struct base_bytes row;
+    for (int i = 0; i < MANY; i++) {
+        struct tab_memtable *source = tab_memtable_new();
+        for (uint8_t name = (uint8_t)i; name < ROWS; name += MANY) {
+            base_buf_clear(&key);
+            tab_key_put_row_delete(&key, base_bytes(&name, 1), 1);
+            tab_memtable_put(source, base_buf_bytes(&key), BASE_BYTES_EMPTY);
+        }
+        iters[i] = tab_memtable_iter(source);
+        uncounted = iters[i]->ops;
+        iters[i]->ops = &ops;
+        tab_memtable_unref(source);
+    }
+    ops = *uncounted;
+    ops.seek = counted_seek;
+    ops.seek_before = counted_seek_before;
+    tab_row_reader_init(&reader, tab_merge_new(iters, MANY), NULL, NULL, 0, 1, 0);
+    for (uint8_t name = ROWS; name > 0; name--)
+        cr_assert(tab_row_reader_prev_row(&reader, base_bytes(&name, 1), false, &row) &&
+                  row.data[0] == name - 1);
+    cr_assert_leq(seeks, (size_t)2 * ROWS + MANY);
+    tab_row_reader_destroy(&reader);
+    base_buf_free(&key);
+}
+
+Test(rowread, a_step_backwards_moves_only_the_sources_of_its_row)
+{
+    in_fiber(read_backwards);
+}
