@@ -24,23 +24,21 @@ static bool rank_of_path(const struct qry_plan *plan, struct base_bytes suffix,
 
 bool qry_rank_of(const struct qry_plan *plan, struct base_bytes suffix, struct base_buf *rank)
 {
-    struct base_buf plain = { 0 };
-    bool good = true;
     if (!plan->reverse && plan->suffix_count == plan->query->order_count) {
         base_buf_put_bytes(rank, suffix); /* they are the same */
         return suffix.len > 0;
     }
-    for (size_t i = 0; good && i < plan->query->order_count; i++) {
+    for (size_t i = 0; i < plan->query->order_count; i++) {
         const struct qry_component *component = &plan->components[i];
-        base_buf_clear(&plain);
+        struct base_bytes stored = suffix;
         if (component->fixed)
-            base_buf_put_bytes(&plain, component->value);
+            qry_rank_put(rank, component->value, plan->query->orders[i].descending);
+        else if (qry_skip_value(&suffix, component->stored_descending))
+            qry_rank_put(rank, base_bytes(stored.data, stored.len - suffix.len), plan->reverse);
         else
-            good = qry_take_value(&suffix, component->stored_descending, &plain);
-        qry_rank_put(rank, base_buf_bytes(&plain), plan->query->orders[i].descending);
+            return false;
     }
-    base_buf_free(&plain);
-    return good && rank_of_path(plan, suffix, rank);
+    return rank_of_path(plan, suffix, rank);
 }
 
 /* ---- edges ---- */
