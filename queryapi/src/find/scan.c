@@ -405,7 +405,9 @@ static enum qry_first judge_first(const struct qry_walk *walk)
     return first;
 }
 
-/* Leaves a row that fails an inequality, for where the next one can be. */
+/* Leaves a row that fails an inequality, for where the next one can be. A cursor cannot always name
+ * that place, so a walk whose time is up takes only one step, and can pause at the end of its
+ * page. */
 static struct base_status check_row(struct qry_walk *walk, bool *satisfies)
 {
     *satisfies = true;
@@ -413,7 +415,9 @@ static struct base_status check_row(struct qry_walk *walk, bool *satisfies)
         return BASE_STATUS_OK;
     if (!qry_row_check(walk->plan, base_buf_bytes(&walk->at.suffix), satisfies, &walk->scratch))
         return QRY_DAMAGED;
-    if (!*satisfies) {
+    if (!*satisfies && walk->until && ch_now(walk->request->server->env) >= walk->until) {
+        walk->at.after = true;
+    } else if (!*satisfies) {
         struct qry_edge edge = walk->at;
         walk->at = walk->scratch;
         walk->scratch = edge;

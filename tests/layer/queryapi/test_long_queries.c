@@ -92,6 +92,26 @@ BED_TEST(join_with_few_matches)
     cr_assert_gt(batches, 2);
 }
 
+/* Each page ends with a jump to the next value of `a`. A batch must still end in time. */
+BED_TEST(a_scan_that_only_jumps_can_pause)
+{
+    for (int id = 1; id <= 50; id++)
+        bed_call(
+            t, COMMIT,
+            "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'T','id':'%"
+            "d'}]},'properties':{'a':{'integerValue':'%d'},'b':{'integerValue':'0'}}}}]}",
+            id, id);
+    bed_call(
+        t, LOAD_INDEXES, "{'yaml':'%s'}",
+        bed_base64(t, ch_data_str("indexes: [{kind: T, properties: [{name: a}, {name: b}]}]")));
+    t->store.looks_max = 1;
+    t->store.scan_us = 1000000;
+    const qry_run_query_reply *reply = bed_call(t, RUN_QUERY,
+                                                "{'gqlQuery':{'allowLiterals':true,'queryString':'"
+                                                "SELECT * FROM T WHERE a > 0 AND b > 0'}}");
+    cr_assert_eq(reply->batch->more_results, MORE(NOT_FINISHED));
+}
+
 /* A count has no cursor: it says, in time, that it cannot be done in the time it has. */
 BED_TEST(count_out_of_time)
 {
