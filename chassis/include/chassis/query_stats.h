@@ -39,6 +39,7 @@ struct ch_query_call {
     ch_time took;
     uint64_t rows_read, rows_returned;
     enum base_code code;
+    bool merges; /* it joined several indexes, and has `missing` only if that was wasteful */
 };
 
 /* Counts the call, and names its shape in the running request's trace. All is borrowed. */

@@ -237,13 +237,16 @@ static void index_name(struct ch__shape *shape, struct base_bytes name)
 }
 
 /* A call that has read indexes and lacked none ends the suggestion, because another index than the
- * suggested one may serve the query. A cut or escaped entry would describe the wrong index, so an
- * entry is kept whole or not at all. */
+ * suggested one may serve the query. But a merge's cost depends on its values, so a cheap one does
+ * not end the suggestion of a wasteful one. A cut or escaped entry would describe the wrong index,
+ * so an entry is kept whole or not at all. */
 static void missing_note(struct ch__shape *shape, const struct ch_query_call *call)
 {
     struct base_bytes missing = call->missing;
-    if (!missing.len && (call->code != BASE_OK || !call->index_count))
+    if (!missing.len &&
+        (call->code != BASE_OK || !call->index_count || (call->merges && shape->merges)))
         return;
+    shape->merges = call->merges;
     shape->missing_us = shape->last_us;
     if (base_bytes_eq(missing, shape->missing))
         return;

@@ -21,6 +21,7 @@ struct ch__shape {
     enum ch_query_api api;
     struct base_bytes project, database, text;
     struct base_bytes missing; /* as it was given */
+    bool merges;               /* as the call that set `missing` */
     struct ch__query_totals totals;
     uint64_t longest_ns, rows_read, rows_returned, in_memory_calls;
     enum base_code last_error;

@@ -109,12 +109,14 @@ static void plan_print(struct base_arena *arena, const DS_PB(PlanSummary) * plan
 {
     for (size_t i = 0; i < plan->n_indexes_used; i++) {
         struct base_bytes missing = text_in(plan->indexes_used[i], "recommended_index");
+        bool in_memory = text_in(plan->indexes_used[i], "in_memory").len > 0;
         bool last = i + 1 == plan->n_indexes_used;
 
         printf("index: %s\n", cli_one_line(arena, text_in(plan->indexes_used[i], "properties")));
         if (missing.len > 0 && (last || !base_bytes_eq(missing, text_in(plan->indexes_used[i + 1],
                                                                         "recommended_index"))))
-            printf("filtered and sorted in memory, for lack of this index:\n%.*s\n",
+            printf("%s, for lack of this index:\n%.*s\n",
+                   in_memory ? "filtered and sorted in memory" : "merged at a high cost",
                    BASE_FMT(missing));
     }
 }

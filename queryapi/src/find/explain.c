@@ -8,7 +8,12 @@ typedef Google__Protobuf__Struct__FieldsEntry field;
 typedef Google__Protobuf__Value field_value;
 typedef Google__Datastore__V1__PlanSummary plan_summary;
 
-enum { ROWS_A_READ = 1000 /* index rows that are billed as one read */ };
+enum {
+    ROWS_A_READ = 1000, /* index rows that are billed as one read */
+    /* A merge is wasteful if it fetches so many rows in all, and so many for each that it finds. */
+    WASTEFUL_ROWS = 1000,
+    WASTEFUL_ROWS_A_MATCH = 10,
+};
 
 struct qry_explained qry_explain_begin(struct qry_request *request,
                                        const Google__Datastore__V1__ExplainOptions *options)
@@ -66,11 +71,13 @@ static const char *properties_of(const struct qry_scan *scan, struct base_arena 
     return base_buf_keep_str(arena, &out);
 }
 
-static bool has_text(const fields *used, size_t at, const char *text)
+/* A field that is absent counts as empty. */
+static bool has_text(const fields *used, const char *name, const char *text)
 {
-    return at < used->n_fields
-               ? base_bytes_eq_str(ch_bytes_of(used->fields[at]->value->string_value), text)
-               : !*text;
+    for (size_t i = 0; i < used->n_fields; i++)
+        if (base_bytes_eq_str(ch_bytes_of(used->fields[i]->key), name))
+            return base_bytes_eq_str(ch_bytes_of(used->fields[i]->value->string_value), text);
+    return !*text;
 }
 
 static void describe(plan_summary *summary, const struct qry_scan_read *read,
@@ -79,21 +86,21 @@ static void describe(plan_summary *summary, const struct qry_scan_read *read,
     const struct qry_index *index = read->scan->index;
     const char *properties = properties_of(read->scan, arena);
     struct base_buf stanza = { 0 };
-    if (read->missing)
-        qry_index_put_stanza(&stanza, read->missing);
+    if (read->recommended)
+        qry_index_put_stanza(&stanza, read->recommended);
     const char *recommended = base_buf_keep_str(arena, &stanza);
     for (size_t i = 0; i < summary->n_indexes_used; i++)
-        if (has_text(summary->indexes_used[i], 0, properties) &&
-            has_text(summary->indexes_used[i], 3, recommended))
+        if (has_text(summary->indexes_used[i], "properties", properties) &&
+            has_text(summary->indexes_used[i], "recommended_index", recommended))
             return;
     fields *used = new_fields(arena, 4);
     add_text(arena, used, "properties", properties);
     add_text(arena, used, "query_scope",
              index && index->ancestor ? "Includes ancestors" : "Collection group");
-    if (read->missing) {
+    if (read->in_memory)
         add_text(arena, used, "in_memory", "filter and sort");
+    if (read->recommended)
         add_text(arena, used, "recommended_index", recommended);
-    }
     BASE_GROW(arena, summary->indexes_used, summary->n_indexes_used);
     summary->indexes_used[summary->n_indexes_used++] = used;
 }
@@ -109,16 +116,27 @@ static plan_summary *summary_of(const struct qry_explained *e)
 
 /* ---- a run ---- */
 
-static void take_scans(struct qry_explained *e, const struct qry_plan *plan)
+static bool is_wasteful(const struct qry_walk *walk)
 {
+    size_t matches = walk->rows / walk->plan->scan_count;
+    return walk->fetched >= MAX(WASTEFUL_ROWS, matches * WASTEFUL_ROWS_A_MATCH);
+}
+
+static void take_scans(struct qry_explained *e, const struct qry_walk *walk)
+{
+    const struct qry_plan *plan = walk->plan;
+    const struct qry_index *better = qry_plan_better_index(plan, e->request->arena);
+    const struct qry_index *recommended = plan->sources       ? &plan->sources->missing
+                                          : is_wasteful(walk) ? better
+                                                              : NULL;
     const struct qry_plan *read[QRY_SOURCES_MAX + 1];
     size_t count = qry_sources_read(plan, read);
+    e->merges = e->merges || better;
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < read[i]->scan_count; k++) {
             BASE_GROW(e->request->arena, e->scans, e->scan_count);
             e->scans[e->scan_count++] =
-                (struct qry_scan_read){ &read[i]->scans[k],
-                                        plan->sources ? &plan->sources->missing : NULL };
+                (struct qry_scan_read){ &read[i]->scans[k], recommended, plan->sources != NULL };
         }
 }
 
@@ -127,8 +145,9 @@ void qry_explain_close(struct qry_explained *e, struct qry_results *results)
     e->kind = results->query->kind;
     e->scans = NULL;
     e->scan_count = 0;
+    e->merges = false;
     for (size_t i = 0; results->parts && i < results->query->conjunction_count; i++)
-        take_scans(e, &results->plans[i]);
+        take_scans(e, &results->parts[i].walk);
     e->rows_read = qry_results_rows(results);
     e->entities_read = results->entities_read;
     qry_results_close(results);
@@ -137,6 +156,7 @@ void qry_explain_close(struct qry_explained *e, struct qry_results *results)
 bool qry_explain_finish(struct qry_explained *e, struct qry_read *read, struct base_status *status)
 {
     bool planned = e->plan_only && !base_failed(*status);
+    e->rows_scanned = read->rows_scanned;
     return (planned || qry_missing_settle(&e->missing, e->request, read, status)) &&
            qry_read_finish(e->request, read, status);
 }
@@ -159,7 +179,7 @@ static Google__Datastore__V1__ExecutionStats *stats_of(const struct qry_explaine
     out->execution_duration->seconds = took / CH_S;
     out->execution_duration->nanos = (int32_t)(took % CH_S);
     add_count(arena, debug, "documents_scanned", e->entities_read);
-    add_count(arena, debug, "index_entries_scanned", e->rows_read);
+    add_count(arena, debug, "index_entries_scanned", e->rows_scanned);
     add_count(arena, bill, "documents_billable", e->entities_read);
     add_count(arena, bill, "index_entries_billable", billed_rows);
     add_count(arena, bill, "small_ops", 0);

@@ -1,6 +1,7 @@
 /* explain.h: what explain_options ask for: which indexes a query uses and, with `analyze`, what it
- * read. In the words of the public service, which clients compare. Usage and the query statistics
- * (tally.h) count the same figures. */
+ * read. In the words of the public service, which clients compare. The query statistics (tally.h)
+ * count the same figures. Usage counts only the index rows at which a search has stood, and not
+ * those that it has fetched and passed over. */
 #ifndef QUERYAPI_EXPLAIN_H
 #define QUERYAPI_EXPLAIN_H
 
@@ -17,10 +18,13 @@ struct qry_explained {
     struct base_bytes kind;
     struct qry_scan_read {
         const struct qry_scan *scan;
-        const struct qry_index *missing; /* in place of which it is read; or NULL */
-    } * scans;                           /* of the last run */
+        const struct qry_index *recommended; /* in its place; or NULL */
+        bool in_memory;                      /* or else that index would spare a wasteful merge */
+    } * scans;                               /* of the last run */
     size_t scan_count;
     size_t results, entities_read, rows_read; /* of the last run, without those of `missing` */
+    size_t rows_scanned; /* all that were fetched or counted, of which rows_read are billed */
+    bool merges;         /* the last run has joined scans that an index could replace */
 };
 
 /* `options` may be NULL: nothing is wanted. */

@@ -98,6 +98,7 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
                                                  size_t page)
 {
     struct qry_query unplanned = *r->query;
+    size_t rows_scanned = r->read->rows_scanned;
     struct qry_definitions *definitions;
     uint64_t version;
     BASE_TRY(qry_catalog_get(r->request, &definitions));
@@ -119,6 +120,7 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
         qry_results_close(r);
         qry_missing_reset(r->missing, r->request);
         *r->query = unplanned;
+        r->read->rows_scanned = rows_scanned; /* Explain does not depend on the cache */
     }
     return status;
 }

@@ -43,6 +43,21 @@ static void note_scan(struct used *used, struct base_bytes kind, const struct qr
     used->indexes[used->count++] = (struct ch_query_index){ take_text(used), index->id };
 }
 
+/* As many whole entries as the statistics keep. */
+static void put_missing(struct base_buf *text, const struct qry_explained *e)
+{
+    struct qry_missing all = e->missing;
+    for (size_t i = 0; i < e->scan_count && all.count < QRY_CONJUNCTIONS_MAX; i++)
+        if (e->scans[i].recommended && !e->scans[i].in_memory)
+            qry_missing_note(&all, e->scans[i].recommended);
+    for (size_t i = 0; i < all.count; i++) {
+        size_t len = text->len;
+        base_buf_put_str(text, len > 0 ? "\n" : "");
+        qry_index_put_stanza(text, all.indexes[i]);
+        text->len = len > 0 && text->len > CH_MISSING_MAX ? len : text->len;
+    }
+}
+
 void qry_tally(const struct qry_explained *e, const qry_query_proto *query,
                const Google__Datastore__V1__AggregationQuery *aggregation, enum base_code code)
 {
@@ -53,19 +68,15 @@ void qry_tally(const struct qry_explained *e, const qry_query_proto *query,
                                   .database = request->scope.database,
                                   .in_memory = e->missing.count > 0 && code == BASE_OK,
                                   .took = ch_now(request->server->env) - e->began,
-                                  .rows_read = MAX(e->rows_read, e->entities_read),
+                                  .rows_read = MAX(e->rows_scanned, e->entities_read),
                                   .rows_returned = code == BASE_OK ? e->results : 0,
-                                  .code = code };
+                                  .code = code,
+                                  .merges = e->merges && e->missing.count == 0 };
     if (e->plan_only)
         return;
     qry_shape_put(&used.text, query, aggregation);
     call.shape = take_text(&used);
-    for (size_t i = 0; i < e->missing.count; i++) { /* as many whole entries as are kept */
-        size_t len = used.text.len;
-        base_buf_put_str(&used.text, len > 0 ? "\n" : "");
-        qry_index_put_stanza(&used.text, e->missing.indexes[i]);
-        used.text.len = len > 0 && used.text.len > CH_MISSING_MAX ? len : used.text.len;
-    }
+    put_missing(&used.text, e);
     call.missing = take_text(&used);
     for (size_t i = 0; i < e->scan_count; i++)
         note_scan(&used, e->kind, e->scans[i].scan);

@@ -278,6 +278,7 @@ struct base_status qry_read_scan(struct qry_request *request, struct qry_read *r
     struct base_status status = txn_scan(request->server->txn, request->database, read->timestamp,
                                          scan, request->deadline, arena, page);
     end_read(read, first, base_failed(status), page->read_at);
+    read->rows_scanned += base_failed(status) ? 0 : page->count;
     if (!base_failed(status) && scan->mapping)
         read->mapped = *page;
     if (!base_failed(status) && read->in_transaction)

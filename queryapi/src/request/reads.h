@@ -18,6 +18,7 @@ struct qry_read {
     struct base_bytes
         begun; /* the token of the transaction that the read options asked for, or empty */
     struct txn_page mapped; /* the last page with mapped rows, in the request's arena */
+    size_t rows_scanned;    /* of all pages */
 };
 
 /* Checks the options (NULL: a strong read). After success, end with qry_read_finish. */

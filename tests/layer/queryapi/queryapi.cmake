@@ -15,6 +15,7 @@ if(TARGET queryapi_core)
   endforeach()
   strata_test(test_qry_values SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_values.c DEPS qry_bed LABEL layer)
   strata_test(test_qry_inner_keys SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_inner_keys.c DEPS qry_bed LABEL layer)
+  strata_test(test_qry_merges SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_merges.c DEPS qry_bed PRIVATE_OF chassis LABEL layer)
   strata_test(test_qry_admin SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_admin.c
     DEPS qry_bed proto_datastore_admin_v1 proto_longrunning LABEL layer)
   strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c DEPS qry_bed LABEL layer TIMEOUT 300

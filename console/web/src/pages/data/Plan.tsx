@@ -63,7 +63,13 @@ const Cost = ({ resultsReturned, executionDuration = '0s', debugStats }: Executi
 const Recommended = ({ database, indexes }: { database: Database; indexes: IndexUsed[] }) =>
   distinct(indexes.flatMap(index => index.recommended_index ?? [])).map(definition => (
     <Stack key={definition} align="start" gap="xs">
-      <p>With this entry of index.yaml, the query would need no work in memory:</p>
+      <p>
+        With this entry of index.yaml, the query would{' '}
+        {indexes.some(index => index.recommended_index === definition && index.in_memory)
+          ? 'need no work in memory'
+          : 'scan fewer index entries'}
+        :
+      </p>
       <Definition text={definition} />
       <CreateIndex database={database} definition={definition} />
     </Stack>
