@@ -534,6 +534,45 @@ void model_make_query(struct model *m, struct model_query *query)
     while (ways_of(query) > 30);
 }
 
+static void make_equalities(struct model *m, struct model_query *query)
+{
+    const struct model_entity *some = &m->entities[model_pick(m, m->count)];
+    bool excluding = false;
+    *query = (struct model_query){ .name_space = some->name_space, .kind = "K" };
+    if (model_pick(m, 3) == 0) {
+        query->ancestor = some->path;
+        query->ancestor_depth = 1 + model_pick(m, some->depth);
+    }
+    for (int n = 2 + model_pick(m, 3); n > 0; n--) {
+        struct model_value values[MODEL_VALUES + 1];
+        int property = model_pick(m, MODEL_PROPERTIES), count = values_of(some, property, values);
+        bool in = model_pick(m, 5) == 0;
+        if (count == 0)
+            continue;
+        struct model_filter *filter = &query->all[query->all_count++];
+        *filter = (struct model_filter){ property, in ? 'i' : '=', .count = 1 + in };
+        filter->values[0] = values[model_pick(m, count)];
+        filter->values[1] = make_value(m);
+    }
+    if (model_pick(m, 2)) {
+        struct model_filter *filter = &query->all[query->all_count++];
+        make_filter(m, query, filter, &excluding);
+        filter->property = model_pick(m, 3) ? -1 : filter->property;
+    }
+    if (model_pick(m, 2))
+        add_orders(m, query);
+    query->by_key = sorts_by_all(query) && model_pick(m, 2);
+    query->key_descending = query->by_key && model_pick(m, 2);
+    add_output(m, query);
+}
+
+void model_make_equalities(struct model *m, struct model_query *query)
+{
+    do
+        make_equalities(m, query);
+    while (ways_of(query) > 30);
+}
+
 bool model_reverse(struct model_query *query)
 {
     if (!query->kind || !sorts_by_all(query))

@@ -2,8 +2,9 @@
  * (model.h): the results, their order, their pages by cursors, offsets, counts and sums must agree.
  * A cursor must also hold in a query with other filters, another projection or reversed orders.
  * When an index is said to be missing, then loading the very stanza that was recommended must be
- * enough, also with the other direction of the key. Each seed is a set of entities, with some
- * queries. */
+ * enough, also with the other direction of the key. Results and cursors must not depend on which
+ * indexes exist, even when these change between two pages. Each seed is a set of entities, with
+ * some queries. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,11 +13,14 @@
 #include "chassis/fault.h"
 #include "chassis/version.h"
 #include "model.h"
+#include "query/query.h"
 #include "seeds.h"
 
 enum {
     ROUNDS = 24,
     QUERIES = 120,
+    CHANGING_ROUNDS = 4,
+    CHANGING_QUERIES = 100,
     INDEXES_MAX = 31 /* a query lacks, at most one a conjunction */
 };
 
@@ -30,6 +34,8 @@ struct world {
     int count;
     char project[16];
     int missing, results, empty, carried;
+    bool deletes_indexes;
+    int composite, joined; /* pages that have read a composite index, and also another one */
 };
 
 static int pick(struct world *w, int n)
@@ -364,13 +370,121 @@ static CH_WAITS void check_aggregations(struct world *w)
         check_sum(got[2]->value, w->all, w->count, property, json);
 }
 
-/* ---- the test ---- */
+/* ---- changing indexes ---- */
+
+#define TEXT(...) base_arena_printf(&w->t->arena, __VA_ARGS__)
+
+/* An index that is likely to cover a part of one conjunction. */
+static struct qry_index random_index(struct world *w, const struct qry_query *q)
+{
+    enum { LEAD_MAX = 3 };
+    const struct qry_conjunction *c = &q->conjunctions[pick(w, (int)q->conjunction_count)];
+    struct qry_index index = { .kind = q->kind,
+                               .ancestor = pick(w, c->ancestor.len ? 2 : 10) == 0 };
+    struct qry_index_property *next = index.properties =
+        BASE_NEW_ARRAY(&w->t->arena, struct qry_index_property, LEAD_MAX + q->order_count + 1);
+    struct base_bytes value;
+    bool reverse = pick(w, 2);
+    index.key_descending = pick(w, 2);
+    for (int n = c->equal_count ? 1 + pick(w, LEAD_MAX) : 0; n > 0; n--, next++) {
+        next->name = c->equals[pick(w, (int)c->equal_count)].property;
+        next->descending = pick(w, 2);
+    }
+    for (const struct qry_order *order = q->orders; order < q->orders + q->order_count; order++)
+        if (!qry_fixed_value(c, order->property, false, &value))
+            *next++ = (struct qry_index_property){ order->property, order->descending != reverse };
+    if (next == index.properties || pick(w, 10) == 0)
+        next++->name = base_bytes_str(model_names[pick(w, MODEL_PROPERTIES)]);
+    index.property_count = (size_t)(next - index.properties);
+    return index;
+}
+
+/* Deletes some indexes and adds others. The server that answers queries may not hear of it. */
+static CH_WAITS void change_indexes(struct world *w, const struct qry_query *q)
+{
+    struct bed *t = w->t;
+    struct qry_index added[3];
+    struct base_buf yaml = { 0 };
+    size_t count = q->kind.len && q->conjunction_count ? (size_t)pick(w, 4) : 0;
+    t->client = pick(w, 2) ? t->first : t->second;
+    Strata__Queryapi__V1__ListReply *list =
+        bed_call(t, LIST_INDEXES, "{'projectId':'%s'}", w->project);
+    for (size_t i = 0; i < list->n_indexes; i++)
+        if (w->deletes_indexes && list->indexes[i]->ready && pick(w, 3) == 0)
+            bed_call(t, DELETE_INDEX, "{'projectId':'%s','id':'%" PRIu64 "'}", w->project,
+                     list->indexes[i]->id);
+    for (size_t i = 0; i < count; i++)
+        added[i] = random_index(w, q);
+    qry_indexes_put_yaml(&yaml, added, count);
+    bed_call(t, LOAD_INDEXES, "{'projectId':'%s','yaml':'%s'}", w->project,
+             bed_base64(t, ch_data_of(base_buf_keep(&t->arena, &yaml))));
+    t->client = t->first;
+}
+
+/* The query is ad hoc, so that it has an answer with any indexes. */
+static CH_WAITS qry_run_query_reply *run_with_any(struct world *w, const char *json)
+{
+    qry_run_query_reply *reply = bed_call(w->t, bed_ad_hoc(RUN_QUERY), "%s", json);
+    const Google__Datastore__V1__PlanSummary *plan = reply->explain_metrics->plan_summary;
+    bool composite = false;
+    for (size_t i = 0; i < plan->n_indexes_used; i++) {
+        const char *names = TEXT(
+            "%.*s", BASE_FMT(ch_bytes_of(plan->indexes_used[i]->fields[0]->value->string_value)));
+        composite = composite || strchr(names, ',') != strrchr(names, ',');
+    }
+    w->composite += composite && reply->batch->n_entity_results > 0;
+    w->joined += composite && reply->batch->n_entity_results > 0 && plan->n_indexes_used > 1;
+    return reply;
+}
+
+/* Reads all results in a transaction, and then their pages: in that transaction, at its time, or at
+ * the present. The indexes may decide the order of a query with free orders, so there they stay. */
+static CH_WAITS void check_changing_indexes(struct world *w)
+{
+    const struct qry_scope scope = { .project = base_bytes_str(w->project) };
+    struct base_buf body = { 0 };
+    struct qry_query q;
+    int sorted_by;
+    w->count = model_answer(&w->model, &w->query, w->all, &sorted_by);
+    model_put_query(&body, &w->query, pick(w, 2));
+    const char *open =
+        TEXT("{'projectId':'%s','partitionId':{'namespaceId':'%s'},'explainOptions':{'analyze':"
+             "true},'query':%s",
+             w->project, w->query.name_space, base_buf_keep_str(&w->t->arena, &body));
+    const char *json =
+        TEXT("%s},'readOptions':{'newTransaction':{%s}}}", open, pick(w, 2) ? "'readOnly':{}" : "");
+    const qry_run_query_request *request = bed_request(w->t, RUN_QUERY, "%s", json);
+    OK(qry_query_make(&scope, request->partition_id, request->query, NULL, &w->t->arena, &q));
+    change_indexes(w, &q);
+    const qry_run_query_reply *whole = run_with_any(w, json);
+    check_whole(w, whole->batch, sorted_by, json);
+    const char *cursor = "",
+               *transaction = TEXT("'transaction':'%s'", bed_base64(w->t, whole->transaction));
+    const char *options[] = { "", "", transaction,
+                              TEXT("'readTime':%s", bed_json(w->t, whole->batch->read_time)) };
+    int limit = 1 + w->count / 3 + pick(w, 2);
+    for (int at = 0; at <= w->count; at += limit) {
+        if (at > 0 && sorted_by > MODEL_PROPERTIES)
+            change_indexes(w, &q);
+        json = TEXT("%s,'limit':%d,'startCursor':'%s'},'readOptions':{%s}}", open, limit, cursor,
+                    options[pick(w, 4)]);
+        const qry_batch *page = run_with_any(w, json)->batch;
+        check_part(w, page, at, w->count - at < limit ? w->count - at : limit, json);
+        for (size_t i = 0; i < page->n_entity_results; i++)
+            cr_assert(ch_proto_equal(&page->entity_results[i]->base,
+                                     &whole->batch->entity_results[(size_t)at + i]->base),
+                      "result %zu or its cursor: %s", i, json);
+        cursor = bed_base64(w->t, page->end_cursor);
+    }
+    bed_call(w->t, ROLLBACK, "{'projectId':'%s',%s}", w->project, transaction);
+}
+
+/* ---- the tests ---- */
 
 static CH_WAITS void check_query(struct world *w)
 {
     const char *json;
     int sorted_by;
-    model_make_query(&w->model, &w->query);
     w->count = model_answer(&w->model, &w->query, w->all, &sorted_by);
     qry_batch *batch = run(w, "", &json);
     check_whole(w, batch, sorted_by, json);
@@ -378,7 +492,10 @@ static CH_WAITS void check_query(struct world *w)
     w->results += w->count;
     check_pages(w, 1 + pick(w, 5));
     check_offset_and_end(w, batch);
-    check_interrupted(w);
+    /* A new index may get a small deleted one's id. No cursor names a place among the tombstones
+     * of that one, and at seconds for each of them a batch would miss its deadline. */
+    if (!w->deletes_indexes)
+        check_interrupted(w);
     struct model_query query = w->query;
     if (w->count > 0 && sorted_by > MODEL_PROPERTIES && ch_cell_level(w->t->server->env) >= 4)
         check_changed_query(w, batch,
@@ -424,12 +541,58 @@ BED_TEST(random_queries_agree_with_the_model)
             if (pick(w, 3) == 0) /* entities change under the indexes */
                 change_one(w);
             OK(ch_fault_set(t->server->env, "queryapi.small_pages", i % 2 ? "fail" : "off"));
+            model_make_query(&w->model, &w->query);
             check_query(w);
             base_arena_reset(&t->arena);
         }
         cr_assert(w->empty > 0 && w->carried > 0 && w->missing > 0 && w->results > QUERIES,
                   "%d missing, %d results: the queries say too little", w->missing, w->results);
         check_nothing_is_left(w);
+    }
+    free(w);
+}
+
+/* Most entities take their properties from the first few, so that many share several values. */
+static CH_WAITS void store_similar(struct world *w)
+{
+    enum { ORIGINALS = 3 };
+    for (int i = 0; i < MODEL_ENTITIES; i = ++w->model.count) {
+        struct model_entity *entity = &w->model.entities[i];
+        model_make_entity(&w->model, entity, i + 1);
+        for (int p = 0; i >= ORIGINALS && p < MODEL_PROPERTIES; p++) {
+            const struct model_entity *original = &w->model.entities[pick(w, ORIGINALS)];
+            if (pick(w, 4) == 0)
+                continue;
+            memcpy(entity->values[p], original->values[p], sizeof(entity->values[p]));
+            entity->counts[p] = original->counts[p];
+            entity->excluded[p] = original->excluded[p];
+        }
+        store(w, i);
+    }
+}
+
+BED_TEST(pages_are_the_same_with_random_indexes)
+{
+    struct world *w = calloc(1, sizeof(*w));
+    bed_call(t, LIST_INDEXES, "{}"); /* after it, the first server runs */
+    struct qry_server *server = t->server;
+    ch_cell_level_learn(server->env, BASE_BYTES_LIT("4"));
+    bed_second(t);
+    FOR_SEEDS (seed, 1, CHANGING_ROUNDS) {
+        *w = (struct world){ .t = t, .model = { .random = seed * 83 } };
+        snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+        store_similar(w);
+        for (int i = 0; i < CHANGING_QUERIES; i++) {
+            OK(ch_fault_set(server->env, "queryapi.small_pages", pick(w, 2) ? "fail" : "off"));
+            (i % 3 ? model_make_equalities : model_make_query)(&w->model, &w->query);
+            w->deletes_indexes = i >= CHANGING_QUERIES / 8;
+            check_changing_indexes(w);
+            if (!w->deletes_indexes || pick(w, 4) == 0) /* offsets, pauses and aggregations */
+                check_query(w);
+            base_arena_reset(&t->arena);
+        }
+        cr_assert(w->composite > CHANGING_QUERIES / 4 && w->joined > 0,
+                  "%d composite, %d joined: the queries say too little", w->composite, w->joined);
     }
     free(w);
 }

@@ -1,6 +1,7 @@
 /* The planner by table: which scans answer a query, and which index is asked for when none do. */
 #include "query/plan.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "sample.h"
@@ -175,6 +176,87 @@ Test(plan, directions_of_the_key)
         cr_assert_eq(out->scans->reverses_ties, cases[i].reverses_ties, "case %zu", i);
         cr_assert_eq(query.key_descending, cases[i].query == implied, "case %zu", i);
     }
+}
+
+/* "ab -c", where a is an ascending property, A a descending one, and - the ancestor. */
+static const char *yaml_of(const char *indexes)
+{
+    struct base_buf yaml = { 0 };
+    base_buf_put_str(&yaml, "indexes:\n");
+    for (const char *at = indexes; *at; at++) {
+        if (at == indexes || at[-1] == ' ')
+            base_buf_printf(&yaml, "- kind: K\n  ancestor: %s\n  properties:\n",
+                            *at == '-' ? "yes" : "no");
+        if (isalpha(*at))
+            base_buf_printf(&yaml, "  - {name: %c, direction: %s}\n", tolower(*at),
+                            isupper(*at) ? "desc" : "asc");
+    }
+    return base_buf_keep_str(&arena, &yaml);
+}
+
+#define A_B EQUAL("a") "," EQUAL("b")
+#define A_B_C A_B "," EQUAL("c")
+#define BY_Z "," ORDER(ASC("z"))
+
+Test(plan, the_fewest_and_narrowest_indexes)
+{
+    static const struct {
+        const char *query, *indexes;
+        const char *scans; /* each index's number, from 1; 0: a built-in one */
+        bool has_better;
+    } cases[] = {
+        { AND(A_B), "ba", "1" },
+        { AND(A_B), "aB", "1" },
+        { AND(A_B), "aB Ab", "2" },
+        { AND(A_B), "abc -ab aa", "00", true },
+        { AND(A_B "," ANCESTOR), "ab", "1" },
+        { AND(A_B "," ANCESTOR), "-a -ab", "2" },
+        { AND(A_B_C), "bc", "01", true },
+        { AND(A_B_C), "ab bc", "12", true },
+        { AND(A_B_C), "ab bc cba", "3" },
+        { AND(A_B_C "," EQUAL("d")), "ac ab cd", "23", true },
+        { AND(A_B "," IN("a", "2", "2")), "ab", "11" },
+        { AND(A_B "," IN("a", "2", "2")), "ab aba", "2" },
+        { AND(IN("a", "1", "2") "," EQUAL("b")) "," ORDER(DESC("a")), "ab", "1" },
+        { AND(A_B) BY_Z, "az bz abZ", "3" },
+        { AND(A_B_C) BY_Z, "abz cz bcz", "13", true },
+        { AND(A_B "," ANCESTOR) BY_Z, "abz -z -az", "13", true },
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct qry_query query;
+        struct qry_plan *out;
+        char scans[8] = "";
+        struct base_status status = plan(base_arena_printf(&arena, "{" KIND "%s}", cases[i].query),
+                                         yaml_of(cases[i].indexes), &query, &out);
+        cr_assert(!base_failed(status), "case %zu: %s", i, base_status_text(&status));
+        for (size_t k = 0; k < out->scan_count; k++)
+            scans[k] = (char)('0' + (out->scans[k].index ? out->scans[k].index->id : 0));
+        cr_assert_str_eq(scans, cases[i].scans, "case %zu: %s", i, scans);
+        cr_assert_eq(qry_plan_better_index(out, &arena) != NULL, cases[i].has_better, "case %zu",
+                     i);
+    }
+}
+
+/* There are too many covers to try them all. Built-in indexes answer this query, so it must not be
+ * refused. */
+Test(plan, the_search_for_a_cover_is_bounded)
+{
+    enum { EQUALITIES = 95 };
+    struct base_buf yaml = { 0 }, json = { 0 };
+    struct qry_query query;
+    struct qry_plan *out;
+    base_buf_put_str(&yaml, "indexes:\n");
+    for (int i = 0; i < QRY_INDEXES_MAX; i++)
+        base_buf_printf(&yaml, "- {kind: K, properties: [{name: e%d}, {name: e%d}, {name: e%d}]}\n",
+                        i % EQUALITIES, i * 7 % 89, i * 11 % 83);
+    base_buf_put_str(&json, "{" KIND "'filter':{'compositeFilter':{'op':'AND','filters':[");
+    for (int i = 0; i < EQUALITIES; i++)
+        base_buf_printf(&json, EQUAL("e%d") ",", i);
+    base_buf_put_str(&json, IN("z", "1", "2") "]}}}");
+    cr_assert_eq(base_status_drop(plan(base_buf_keep_str(&arena, &json),
+                                       base_buf_keep_str(&arena, &yaml), &query, &out)),
+                 BASE_OK);
+    cr_assert_lt(out->scan_count, (size_t)EQUALITIES);
 }
 
 /* An index that became ready after the snapshot is not complete in it. */
