@@ -18,9 +18,10 @@ if(TARGET queryapi_core)
   strata_test(test_qry_merges SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_merges.c DEPS qry_bed PRIVATE_OF chassis LABEL layer)
   strata_test(test_qry_admin SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_admin.c
     DEPS qry_bed proto_datastore_admin_v1 proto_longrunning LABEL layer)
-  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c DEPS qry_bed LABEL layer TIMEOUT 300
+  set(qry_model ${CMAKE_CURRENT_LIST_DIR}/model.c ${CMAKE_CURRENT_LIST_DIR}/model_json.c)
+  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${qry_model} DEPS qry_bed LABEL layer TIMEOUT 300
     SEEDED * FEW_SEEDS 4)
-  strata_test(test_qry_unindexed_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_unindexed_model.c ${CMAKE_CURRENT_LIST_DIR}/model.c
+  strata_test(test_qry_unindexed_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_unindexed_model.c ${qry_model}
     DEPS qry_bed LABEL layer TIMEOUT 300 SEEDED * FEW_SEEDS 1)
   if(NOT STRATA_SANITIZE STREQUAL "thread") # which criterion, part of the bed, does not know
     strata_fuzzer(fuzz_requests ROUNDS 1000 DEPS qry_bed PkgConfig::CRITERION)
