@@ -20,7 +20,7 @@
 static const char USAGE[] =
     "bench_calls ADDRESS:PORT|postgresql://...|--watch|--check-export FILE [--postgres]\n"
     "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
-    "  mixed|accounts-{transfer,stepwise,increment,upsert}|\n"
+    "  mixed|accounts-{transfer,stepwise,increment,upsert}|vectors-{load,nearest}|\n"
     "  orders-{load,warm,lookup,query,ranked,update,count,sum,ycsb-a,ycsb-b,ycsb-e}|\n"
     "  steady-{update,lookup,query,top,count,sum}|tasks-{finish,poll}|sessions-insert]\n"
     "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
@@ -302,7 +302,8 @@ static bool workload_open(struct load *load, struct base_arena *arena,
     }
     return operations_open(arena, work, &load->workload) ||
            orders_open(arena, work, &load->workload) || tasks_open(arena, work, &load->workload) ||
-           sessions_open(arena, work, &load->workload);
+           sessions_open(arena, work, &load->workload) ||
+           vectors_open(arena, work, &load->workload);
 }
 
 static bool within(long value, long min, long max)

@@ -22,6 +22,7 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
     --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
     --rounds 3, --seconds 3
+  --suites vectors                find_nearest among --rows 20000 vectors of 768 dimensions, with the flags of orders. Operations: load, nearest
   --suites steady                 the orders while and after they are updated. It takes --generator, --cache-bytes, --postgres and these:
     --phases beside,after,queue,sessions  or some; or long, in which every build has the short retention
     --operations all                or some reads: lookup, query, top, count, sum, export
@@ -93,8 +94,10 @@ const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 
 const LARGE_OPERATIONS = new Map([
   ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'export', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'ranked']],
   ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
+  ['vectors', ['load', 'nearest']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
+const VECTORS_DEFAULTS = { rows: '20000' };
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
 const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
@@ -133,7 +136,7 @@ function parse() {
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
   const options = {
     ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...isSteady && STEADY_DEFAULTS,
-    ...values, isSteady, builds: positionals.map(parseBuild) };
+    ...values.suites === 'vectors' && VECTORS_DEFAULTS, ...values, isSteady, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
   const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady
     : large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);

@@ -5,7 +5,7 @@
 #include "connection.h"
 
 enum {
-    WORKLOAD_FILL_ROWS = 100,  /* in one call of fill-entities or fill-rows */
+    WORKLOAD_FILL_ROWS = 100,  /* in one call of fill-entities, fill-rows or vectors-load */
     WORKLOAD_COMMIT_ROWS = 20, /* in one call of steady-update or sessions-insert */
     WORKLOAD_ROWS_MAX = 100000000,
     WORKLOAD_VALUE_BYTES_MIN = 8,
@@ -54,6 +54,8 @@ bool tasks_open(struct base_arena *arena, const struct workload_options *options
                 struct workload *workload);
 bool sessions_open(struct base_arena *arena, const struct workload_options *options,
                    struct workload *workload);
+bool vectors_open(struct base_arena *arena, const struct workload_options *options,
+                  struct workload *workload);
 
 /* Fails unless the file has each order once, with the right content. */
 struct base_status orders_check_export(const struct workload_options *options, const char *path);

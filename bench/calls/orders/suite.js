@@ -1,4 +1,4 @@
-// suite.js: the suites orders and table, whose data may be far larger than the caches.
+// suite.js: the suites orders, vectors and table, whose data may be far larger than the caches.
 //
 // Every turn starts the servers on the data as it was loaded, and warms their caches with the same
 // calls. Beside `name`, `rows`, `data` (data.js), processes() and close(), a side has these methods:
@@ -22,15 +22,16 @@ const { OrdersPostgres } = require('./postgres');
 const { printResult, printSummary } = require('./report');
 const { OrdersStrata, TableStrata } = require('./strata');
 
-const OUTSTANDING = { load: 8, count: 1, sum: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
+const OUTSTANDING = { load: 8, count: 1, sum: 1, nearest: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
 const WRITING = ['load', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'write'];
 // A tablet may put off compactions for some seconds after bulk writes, and merges its files once none is newer than a minute.
 // With few rows, that work is not worth the wait.
 const BULK = ['index', 'write'], BULK_QUIET_S = 7, RESTART_QUIET_S = 2, MERGE_AFTER_S = 60, WAITING_ROWS_MIN = 100000;
-const isOrders = options.suites[0] === 'orders', operations = options.operations.filter(operation => operation !== 'load');
+const WARM_UP = { orders: 'warm', vectors: 'nearest', table: 'read' };
+const [suite] = options.suites, isDatastore = suite !== 'table', operations = options.operations.filter(operation => operation !== 'load');
 
 const flagsOf = (side, operation) => side.flags({
-  operation: isOrders ? `orders-${operation}` : operation, outstanding: OUTSTANDING[operation] ?? OUTSTANDING_OTHERS });
+  operation: isDatastore ? `${suite}-${operation}` : operation, outstanding: OUTSTANDING[operation] ?? OUTSTANDING_OTHERS });
 
 const compactsLate = side => side.build && side.rows >= WAITING_ROWS_MIN;
 const defers = (side, operation) => WRITING.includes(operation) && { quietSeconds: compactsLate(side) && BULK.includes(operation) ? BULK_QUIET_S : 0 };
@@ -91,7 +92,7 @@ async function load(side) {
   if (data.isLoaded() && !options.reloads) return console.log(`${side.name}: uses the data in ${data.dir}, so its load is not measured`);
   data.clear();
   await side.create();
-  if (isOrders) record(side, 'load', await measureCalls(side, flagsOf(side, 'load'), defers(side, 'load'), () => side.afterLoad?.()));
+  if (isDatastore) record(side, 'load', await measureCalls(side, flagsOf(side, 'load'), defers(side, 'load'), () => side.afterLoad?.()));
   noteMemory(side);
   side.stop();
   if (compactsLate(side)) await compact(side);
@@ -108,7 +109,7 @@ async function finishLoad(side) {
 // A failed operation leaves a gap in the results, and the others go on.
 async function turn(side) {
   await settle(side);
-  await execute(options.generator, generatorArguments(flagsOf(side, isOrders ? 'warm' : 'read')));
+  await execute(options.generator, generatorArguments(flagsOf(side, WARM_UP[suite])));
   console.log(`${side.name}: ${side.description = side.describe()}`);
   for (const operation of operations) {
     try {
@@ -122,7 +123,7 @@ async function turn(side) {
 
 // Gives the side what turns.js calls. Writes to the Bigtable table keep its content, so it needs no copy.
 function forTurns(side) {
-  const needsCopy = isOrders && operations.some(operation => WRITING.includes(operation)) && (options.data || options.rounds > 1);
+  const needsCopy = isDatastore && operations.some(operation => WRITING.includes(operation)) && (options.data || options.rounds > 1);
   return Object.assign(side, {
     results: {},
     async open() {
@@ -137,8 +138,8 @@ function forTurns(side) {
 }
 
 function sidesOf(rows) {
-  const clusters = options.builds.map(build => new (isOrders ? OrdersStrata : TableStrata)(build, rows));
-  const sides = isOrders && options.postgres === 'yes' ? [...clusters, new OrdersPostgres(rows, clusters.at(-1))] : clusters;
+  const clusters = options.builds.map(build => new (isDatastore ? OrdersStrata : TableStrata)(build, rows));
+  const sides = suite === 'orders' && options.postgres === 'yes' ? [...clusters, new OrdersPostgres(rows, clusters.at(-1))] : clusters;
   for (const side of options.sizes.length > 1 ? sides : []) side.name += `, ${rows} rows`;
   return sides.map(forTurns);
 }
