@@ -16,7 +16,7 @@ strata_part(ledger PUBLIC_DEPS queryapi_request DEPS proto_strata_clustermgr m)
 strata_part(build PUBLIC_DEPS queryapi_checker queryapi_ledger)
 strata_part(upkeep PUBLIC_DEPS queryapi_build)
 strata_part(fill PUBLIC_DEPS queryapi_checker queryapi_transfer queryapi_upkeep)
-strata_part(find PUBLIC_DEPS queryapi_query queryapi_build)
+strata_part(find PUBLIC_DEPS queryapi_query queryapi_build DEPS queryapi_transfer)
 strata_part(server PUBLIC_DEPS queryapi_find queryapi_ledger queryapi_transfer queryapi_fill
   DEPS proto_rpc proto_datastore_admin_v1 proto_firestore_admin_v1 proto_longrunning PkgConfig::JANSSON)
 add_library(queryapi_core ALIAS queryapi_server) # which needs all others

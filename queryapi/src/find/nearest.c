@@ -3,9 +3,9 @@
 
 #include <math.h>
 
-#include "entity/mask.h"
 #include "output.h"
 #include "results.h"
+#include "vector.h"
 
 #define MEASURE(name) GOOGLE__DATASTORE__V1__FIND_NEAREST__DISTANCE_MEASURE__##name
 
@@ -26,30 +26,13 @@ struct search {
     const find_nearest *in;
     const qry_mask *mask;
     struct qry_path vector, distance; /* properties; the second may be empty */
-    double *wanted;
+    double *wanted, *numbers;         /* the query's vector, and room for an entity's */
     size_t dimensions;
     struct candidate *best; /* the nearest first */
     size_t count, limit, bytes;
 };
 
 /* ---- vectors ---- */
-
-static bool take_vector(const qry_value *value, double *out, size_t dimensions)
-{
-    if (!value || value->value_type_case != VALUE(ARRAY_VALUE) ||
-        value->array_value->n_values != dimensions)
-        return false;
-    for (size_t i = 0; i < dimensions; i++) {
-        const qry_value *one = value->array_value->values[i];
-        if (one->value_type_case == VALUE(DOUBLE_VALUE))
-            out[i] = one->double_value;
-        else if (one->value_type_case == VALUE(INTEGER_VALUE))
-            out[i] = (double)one->integer_value;
-        else
-            return false;
-    }
-    return true;
-}
 
 static double distance_of(const struct search *s, const double *vector)
 {
@@ -88,18 +71,32 @@ static void keep(struct search *s, struct candidate candidate)
     s->best[at] = candidate;
 }
 
+static bool is_among_best(const struct search *s, double distance)
+{
+    const Google__Protobuf__DoubleValue *threshold = s->in->distance_threshold;
+    return !isnan(distance) && !(threshold && is_nearer(s, threshold->value, distance)) &&
+           (s->count < s->limit || is_nearer(s, distance, s->best[s->limit - 1].distance));
+}
+
+/* Rules most entities out without decoding them. */
+static bool may_win(const struct search *s, const struct qry_stored *stored)
+{
+    enum qry_peek peek = qry_vector_peek(stored->entity, &s->vector, s->numbers, s->dimensions);
+    return peek == QRY_PEEK_UNSURE ||
+           (peek == QRY_PEEK_FOUND && is_among_best(s, distance_of(s, s->numbers)));
+}
+
 static struct base_status consider(struct search *s, const struct qry_stored *stored,
                                    struct base_arena *arena)
 {
     qry_entity *entity;
-    double *vector = BASE_NEW_ARRAY(arena, double, s->dimensions);
-    BASE_TRY(qry_stored_entity(stored, arena, &entity));
-    if (!take_vector(qry_path_get(&s->vector, entity), vector, s->dimensions))
+    if (!may_win(s, stored))
         return BASE_STATUS_OK;
-    double distance = distance_of(s, vector);
-    const Google__Protobuf__DoubleValue *threshold = s->in->distance_threshold;
-    if (isnan(distance) || (threshold && is_nearer(s, threshold->value, distance)) ||
-        (s->count == s->limit && !is_nearer(s, distance, s->best[s->limit - 1].distance)))
+    BASE_TRY(qry_stored_entity(stored, arena, &entity));
+    if (!qry_vector_of(qry_path_get(&s->vector, entity), s->numbers, s->dimensions))
+        return BASE_STATUS_OK;
+    double distance = distance_of(s, s->numbers);
+    if (!is_among_best(s, distance))
         return BASE_STATUS_OK;
     if (s->mask)
         BASE_TRY(qry_mask_select(s->mask, entity, arena, &entity));
@@ -188,8 +185,9 @@ static struct base_status check(struct search *s)
     s->dimensions = vector->array_value->n_values;
     s->limit = (size_t)in->limit->value;
     s->wanted = BASE_NEW_ARRAY(s->request->arena, double, s->dimensions);
+    s->numbers = BASE_NEW_ARRAY(s->request->arena, double, s->dimensions);
     s->best = BASE_NEW_ARRAY(s->request->arena, struct candidate, s->limit);
-    if (!take_vector(vector, s->wanted, s->dimensions))
+    if (!qry_vector_of(vector, s->wanted, s->dimensions))
         return BAD("query_vector must hold numbers only.");
     BASE_TRY(qry_path_parse(ch_bytes_of(in->vector_property->name), s->request->arena, &s->vector));
     if (in->distance_result_property.len > 0)
