@@ -47,7 +47,8 @@ struct ch_combiner_kind {
     size_t ops_max, bytes_max, keys_max; /* of a message */
     /* For reads of which a few may be slow, and must not hold up the others. A full message goes at
      * once. An operation is sent alone, perhaps for a second time, when it has waited 200 ms, or
-     * when its shared message was refused as too large or unknown. */
+     * when its shared message was refused as too large or unknown. The first operation lets the
+     * other ready fibers run, so that theirs can share its message. */
     bool impatient;
     /* Makes the call. It must not use the operations after its first wait, as ch_client_call does
      * not, because their callers may have left by then. */

@@ -5,6 +5,7 @@
 
 #include "chassis/trace.h"
 #include "chassis/usage.h"
+#include "fiber/loop.h"
 
 enum {
     WINDOW = 3,          /* messages in flight before operations wait to share one */
@@ -117,6 +118,8 @@ static void run_message(void *arg)
     struct ch_combiner *combiner = arg;
     struct ch_combined *calls[CH_COMBINE_OPS_MAX];
     size_t count = gather(combiner, calls);
+    if (combiner->kind->impatient && combiner->under_way < WINDOW)
+        start_next(combiner); /* for those that could not share this message */
     if (count) {
         struct base_arena arena = { 0 };
         ProtobufCMessage **results = NULL;
@@ -177,6 +180,11 @@ static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined 
         until = MIN(until, ch_in(combiner->env, PATIENCE_MS * CH_MS));
         if (combiner->waiting % combiner->kind->ops_max == 0)
             start_next(combiner);
+        if (combiner->waiting == 1 && combiner->under_way < WINDOW) {
+            ch_yield();
+            if (call->state == CALL_WAITING && combiner->under_way < WINDOW)
+                start_next(combiner);
+        }
     }
     while (call->state == CALL_WAITING || call->state == CALL_TAKEN) {
         enum ch_outcome outcome =
@@ -234,7 +242,8 @@ struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *
         combiner->under_way = 0;
         start_next(combiner);
     }
-    if (combiner->under_way < WINDOW && !combiner->waiting) {
+    bool others_may_join = combiner->kind->impatient && ch_loop_current()->ready_len > 0;
+    if (combiner->under_way < WINDOW && !combiner->waiting && !others_may_join) {
         call->state = CALL_ALONE;
         begin_message(combiner);
     } else {

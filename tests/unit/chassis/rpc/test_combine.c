@@ -12,6 +12,7 @@ enum { OPS_MAX = 4, CALLERS = 23 };
 static struct ch_combiner combiner;
 static enum base_code refusal; /* of shared messages */
 static size_t messages, shared;
+static bool in_one_turn;
 static struct caller {
     ch_time delay, took;
     int64_t seconds;
@@ -41,7 +42,8 @@ static void run_caller(void *arg)
     Google__Protobuf__Duration op = GOOGLE__PROTOBUF__DURATION__INIT;
     op.seconds = caller->seconds;
     op.nanos = (int32_t)(caller - callers);
-    ch_sleep_until(combiner.env, ch_in(combiner.env, caller->delay + op.nanos * CH_US));
+    if (!in_one_turn)
+        ch_sleep_until(combiner.env, ch_in(combiner.env, caller->delay + op.nanos * CH_US));
     ch_time begun = ch_now(combiner.env);
     struct ch_combined call = { .op = &op.base, .deadline = begun + 60 * CH_S, .arena = &arena };
     cr_assert_eq(base_status_drop(ch_combine(&combiner, &call)), BASE_OK);
@@ -75,6 +77,15 @@ Test(combine, full_messages_go_at_once)
     run();
     cr_assert_eq(messages, 3 + (CALLERS - 3) / OPS_MAX);
     cr_assert_lt(callers[CALLERS - 1].took, 2 * CH_MS);
+}
+
+Test(combine, operations_of_one_turn_share_messages)
+{
+    in_one_turn = true;
+    run();
+    cr_assert_leq(messages, howmany(CALLERS, OPS_MAX) + 1);
+    for (size_t i = 0; i < CALLERS; i++)
+        cr_assert_lt(callers[i].took, 3 * CH_MS);
 }
 
 Test(combine, slow_operations_hold_up_others_only_briefly)
