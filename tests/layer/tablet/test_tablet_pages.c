@@ -163,7 +163,8 @@ static CH_WAITS void read_while_tablets_change(void)
     ch_gather_wait(&readers);
     blk_double_faults(&(struct blk_double_faults){ 0 });
     cr_assert(probes("tablet page served") && probes("tablet page counted") &&
-              probes("tablet dense keys read") && probes("tablet page not served"));
+              probes("tablet dense keys read") && probes("tablet page not served") &&
+              probes("tablet keys sought in parallel"));
 }
 
 Test(tablet_pages, reads_agree_with_a_model_while_tablets_change_and_blocks_fail)

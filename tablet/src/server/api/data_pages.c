@@ -24,6 +24,7 @@ enum {
     NEAR_ROWS = 4,
     FAR_ROWS = 32,
     DENSE_KEYS_MIN = 16, /* of a read that looks for dense keys */
+    PARALLEL_KEYS_MAX = 15,
 };
 
 struct page {
@@ -273,6 +274,39 @@ static size_t count_keys(struct base_bytes keys)
     return count;
 }
 
+struct point {
+    struct tab_cursor cursor;
+    struct base_bytes key;
+};
+
+static void seek_point(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct point *point = arg;
+    tab_row_reader_seek(&point->cursor.reader, point->key);
+}
+
+/* Seeks the next keys in parallel, so that their blocks share calls to the blockservers. */
+static CH_WAITS void take_keys_in_parallel(struct page *page)
+{
+    struct point *points = base_malloc(PARALLEL_KEYS_MAX * sizeof(*points));
+    struct base_bytes key = page->key, keys = page->keys;
+    size_t count = 0;
+    while (count < PARALLEL_KEYS_MAX && open_at(page, key, true, &points[count].cursor)) {
+        points[count++].key = key;
+        if (!base_take_lenbytes(&keys, &key))
+            break;
+    }
+    ch_sim_probe(page->server->env, "tablet keys sought in parallel");
+    ch_gather_each("keys", seek_point, points, count, sizeof(*points));
+    for (size_t i = 0; i < count; i++) {
+        if (!page->over)
+            take_key(page, &points[i].cursor, step(&points[i].cursor));
+        close_cursor(&points[i].cursor);
+    }
+    free(points);
+}
+
 static CH_WAITS void read_keys(struct page *page)
 {
     struct tab_cursor cursor;
@@ -282,6 +316,8 @@ static CH_WAITS void read_keys(struct page *page)
     if (count)
         next_key(page);
     while (page->key.len && !page->over && open_at(page, page->key, !dense, &cursor)) {
+        const struct ch_counter *fetches = page->server->store.shelf.fetches;
+        uint64_t fetched = fetches->value;
         tab_row_reader_seek(&cursor.reader, page->key);
         struct base_bytes row = step(&cursor);
         do
@@ -292,6 +328,10 @@ static CH_WAITS void read_keys(struct page *page)
         if (dense)
             ch_sim_probe(page->server->env, "tablet dense keys read");
         close_cursor(&cursor);
+        /* After a miss of the cache, more are likely. Large rows would take too much memory. */
+        if (fetches->value != fetched && !dense && !page->over && page->keys.len &&
+            page->rows.len < page->taken * TAB_SSTABLE_BLOCK)
+            take_keys_in_parallel(page);
     }
 }
 
