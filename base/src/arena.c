@@ -13,13 +13,16 @@
 #include <string.h>
 
 #include "base/arena_mark.h"
+#include "base/bytes.h"
 #include "base/sanitizer.h"
 
 enum { CHUNK_MIN = 4096, CHUNK_MAX = 1 << 20, ALIGN = 16, SCALE = BASE_ASAN ? 2 : 1 };
+enum { ADOPTED_BYTES_MIN = 64 << 10 };
 
 struct base_arena_chunk {
     struct base_arena_chunk *next;
-    size_t size; /* of data */
+    size_t size;   /* of data */
+    void *adopted; /* NULL, or the memory of a buffer, in place of data */
     _Alignas(ALIGN) uint8_t data[];
 };
 
@@ -44,6 +47,7 @@ static void free_chunks(struct base_arena_chunk *chunk, const struct base_arena_
 {
     while (chunk != end) {
         struct base_arena_chunk *next = chunk->next;
+        free(chunk->adopted);
         free(chunk);
         chunk = next;
     }
@@ -92,8 +96,17 @@ static struct base_arena_chunk *new_chunk(struct base_arena *arena, size_t size)
     BASE_POISON(chunk->data, SCALE * size);
     chunk->size = size;
     chunk->next = NULL;
+    chunk->adopted = NULL;
     arena->bytes += size;
     return chunk;
+}
+
+static struct base_arena_chunk *own_chunk(struct base_arena *arena, size_t size)
+{
+    struct base_arena_chunk *own = new_chunk(arena, size);
+    own->next = arena->chunks->next;
+    arena->chunks->next = own;
+    return own;
 }
 
 static uint8_t *alloc_slow(struct base_arena *arena, size_t size)
@@ -101,12 +114,8 @@ static uint8_t *alloc_slow(struct base_arena *arena, size_t size)
     size_t next = arena->chunks ? arena->chunks->size * 2 : CHUNK_MIN;
     if (next > CHUNK_MAX)
         next = CHUNK_MAX;
-    if (size > next / 2 && arena->chunks) {
-        struct base_arena_chunk *own = new_chunk(arena, size);
-        own->next = arena->chunks->next;
-        arena->chunks->next = own;
-        return own->data;
-    }
+    if (size > next / 2 && arena->chunks)
+        return own_chunk(arena, size)->data;
     struct base_arena_chunk *chunk = new_chunk(arena, size > next ? size : next);
     chunk->next = arena->chunks;
     arena->chunks = chunk;
@@ -154,6 +163,21 @@ void *base_arena_memdup(struct base_arena *arena, const void *data, size_t size)
     if (size)
         memcpy(result, data, size);
     return result;
+}
+
+/* The arena takes over a large buffer's memory, which saves the copy. */
+struct base_bytes base_buf_keep(struct base_arena *arena, struct base_buf *buf)
+{
+    struct base_bytes kept = base_buf_bytes(buf);
+    if (buf->len >= ADOPTED_BYTES_MIN && arena->chunks) {
+        kept.data = own_chunk(arena, 0)->adopted = base_realloc(buf->data, buf->len);
+        arena->bytes += buf->len;
+        buf->data = NULL;
+    } else {
+        kept = base_bytes_dup(arena, kept);
+    }
+    base_buf_free(buf);
+    return kept;
 }
 
 char *base_arena_strdup(struct base_arena *arena, const char *text)

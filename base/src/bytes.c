@@ -71,13 +71,6 @@ void base_buf_set(struct base_buf *buf, struct base_bytes bytes)
     base_buf_put_bytes(buf, bytes);
 }
 
-struct base_bytes base_buf_keep(struct base_arena *arena, struct base_buf *buf)
-{
-    struct base_bytes kept = base_bytes_dup(arena, base_buf_bytes(buf));
-    base_buf_free(buf);
-    return kept;
-}
-
 char *base_buf_keep_str(struct base_arena *arena, struct base_buf *buf)
 {
     char *kept = base_bytes_cstr(arena, base_buf_bytes(buf));

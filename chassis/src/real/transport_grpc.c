@@ -296,16 +296,21 @@ struct base_status ch__grpc_send(struct ch_tcall *call, struct base_bytes messag
 }
 
 /* gRPC frees the memory when the last byte is sent. */
-static CH_WAITS struct base_status send_given(struct ch_tcall *call, struct base_buf *message)
+static grpc_byte_buffer *message_given(struct base_buf *message)
 {
-    if (message->len < GIVEN_BYTES_MIN || ch_cancelled())
-        return ch__grpc_send(call, base_buf_bytes(message));
+    if (message->len < GIVEN_BYTES_MIN)
+        return ch__message_of(base_buf_bytes(message));
     grpc_slice slice =
         grpc_slice_new_with_user_data(message->data, message->len, free, message->data);
     grpc_byte_buffer *buffer = grpc_raw_byte_buffer_create(&slice, 1);
     grpc_slice_unref(slice);
     *message = (struct base_buf){ 0 };
-    return send_buffer(call, buffer);
+    return buffer;
+}
+
+static CH_WAITS struct base_status send_given(struct ch_tcall *call, struct base_buf *message)
+{
+    return ch_cancelled() ? call_over(call, "send") : send_buffer(call, message_given(message));
 }
 
 /* `sent` (may be NULL) goes in the same batch, so that a window update shares its write. */
@@ -353,7 +358,7 @@ struct base_status ch__grpc_recv(struct ch_tcall *call, struct base_buf *message
 static CH_WAITS struct base_status exchange(struct ch_tcall *call, struct base_buf *message,
                                             bool *end)
 {
-    grpc_byte_buffer *sent = ch__message_of(base_buf_bytes(message));
+    grpc_byte_buffer *sent = message_given(message);
     if (message->cap > GIVEN_BYTES_MIN)
         base_buf_free(message);
     base_buf_clear(message);

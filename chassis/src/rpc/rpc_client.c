@@ -19,6 +19,7 @@
 #include "chassis/trace.h"
 #include "chassis/usage.h"
 #include "obs/trace_int.h"
+#include "proto/proto_wire.h"
 #include "rpc_target.h"
 
 enum { MESSAGE_BYTES_DEFAULT = 64 << 20, KEPT_BUF_BYTES = 64 << 10, MANY_CALLERS = 100 };
@@ -252,6 +253,18 @@ static CH_WAITS struct base_status run_unary(struct ch__unary *unary)
     }
 }
 
+/* A buffer that is too large for the pool goes to the arena without a copy. */
+static struct base_status decode_reply(struct ch__unary *unary, struct base_arena *arena,
+                                       ProtobufCMessage **message)
+{
+    const ProtobufCMessageDescriptor *type = unary->method->reply;
+    if (unary->reply.len <= KEPT_BUF_BYTES)
+        return ch_proto_decode(type, base_buf_bytes(&unary->reply), arena, message);
+    BASE_TRY(ch__proto_check(type, base_buf_bytes(&unary->reply), SIZE_MAX));
+    *message = ch__proto_build(type, base_buf_keep(arena, &unary->reply), arena);
+    return BASE_STATUS_OK;
+}
+
 struct base_status ch_client_call(struct ch_client *client, const struct ch_method *method,
                                   const void *request, struct ch_call_options *options,
                                   struct base_arena *arena, void **reply)
@@ -274,7 +287,7 @@ struct base_status ch_client_call(struct ch_client *client, const struct ch_meth
     struct base_status status = run_unary(&unary);
     if (!base_failed(status)) {
         ProtobufCMessage *message = NULL;
-        status = ch_proto_decode(method->reply, base_buf_bytes(&unary.reply), arena, &message);
+        status = decode_reply(&unary, arena, &message);
         if (base_failed(status)) {
             status.code = BASE_INTERNAL; /* the peer's fault, not our caller's */
             status = base_status_inner(

@@ -84,6 +84,23 @@ Test(bytes, buffer_grows_and_formats)
     base_buf_free(&buf);
 }
 
+Test(arena, a_kept_buffer_of_any_size_is_counted_and_freed_with_the_arena)
+{
+    struct base_arena arena = { 0 };
+    base_arena_alloc(&arena, 1);
+    for (size_t size = 1; size <= 1 << 20; size *= 4) {
+        struct base_arena_mark mark = base_arena_mark(&arena);
+        struct base_buf buf = { 0 };
+        memset(base_buf_extend(&buf, size), 7, size);
+        struct base_bytes kept = base_buf_keep(&arena, &buf);
+        base_arena_calloc(&arena, 100, 1);
+        cr_assert(!buf.data && !buf.len && !buf.cap && arena.bytes >= size);
+        cr_assert(kept.len == size && kept.data[0] == 7 && kept.data[size - 1] == 7);
+        base_arena_rewind(&arena, mark);
+    }
+    base_arena_free(&arena);
+}
+
 Test(arena, rewinding_frees_only_what_came_after_the_mark)
 {
     /* Allocations of all sizes lie on both sides of the mark, or none lies before it. */

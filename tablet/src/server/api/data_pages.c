@@ -353,7 +353,7 @@ static void read_page(void *arg)
         read_range(page);
     ch_count(page->server->store.rows_read, page->looked);
     if (page->out->served) {
-        page->out->rows = ch_data_of(base_bytes_dup(page->arena, base_buf_bytes(&page->rows)));
+        page->out->rows = ch_data_of(base_buf_keep(page->arena, &page->rows));
         ch_sim_probe(page->server->env,
                      page->read->count ? "tablet page counted" : "tablet page served");
     }
