@@ -99,7 +99,6 @@ static CH_WAITS struct base_status collect(struct running *r)
 {
     size_t limit = r->query.limit < 0 ? SIZE_MAX : (size_t)r->query.limit;
     size_t bytes = 0, wanted = MIN(limit, r->most);
-    r->places = BASE_NEW_ARRAY(r->request->arena, struct qry_cursor, wanted + 1);
     while (r->count < wanted && bytes < RANK_BYTES_MAX) {
         struct base_bytes rank;
         bool found;
@@ -107,6 +106,7 @@ static CH_WAITS struct base_status collect(struct running *r)
         r->cut = r->results.paused;
         if (!found)
             return BASE_STATUS_OK;
+        BASE_GROW(r->request->arena, r->places, r->count);
         r->places[r->count] = qry_results_after(&r->results, r->request->arena);
         bytes += (rank.len + r->places[r->count++].tail.len) * 3 + 64;
     }

@@ -28,7 +28,7 @@ struct expansion {
     struct base_arena *arena;
     struct qry_query *query;
     struct base_buf scratch;
-    size_t filters, exclusions;
+    size_t filters, exclusions, nodes;
 };
 
 /* ---- checking ---- */
@@ -77,6 +77,7 @@ static struct base_status encode_value(struct expansion *x, struct base_bytes na
 static struct node *new_node(struct expansion *x, int type, size_t parts)
 {
     struct node *node = BASE_NEW(x->arena, struct node);
+    x->nodes++;
     node->type = type;
     node->parts = BASE_NEW_ARRAY(x->arena, struct node *, parts + 1);
     node->ways = 1;
@@ -334,7 +335,7 @@ static struct base_status expand(struct expansion *x, const qry_filter *filter)
                    (unsigned long long)root->ways, QRY_CONJUNCTIONS_MAX);
     q->conjunctions = BASE_NEW_ARRAY(x->arena, struct qry_conjunction, root->ways);
     const struct condition **conditions =
-        BASE_NEW_ARRAY(x->arena, const struct condition *, QRY_FILTERS_MAX *QRY_NOT_IN_MAX + 1);
+        BASE_NEW_ARRAY(x->arena, const struct condition *, x->nodes);
     for (uint64_t way = 0; way < root->ways; way++) {
         struct qry_conjunction *c = &q->conjunctions[q->conjunction_count];
         size_t count = 0;
