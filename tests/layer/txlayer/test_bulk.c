@@ -90,3 +90,44 @@ Test(bulk, a_stalled_table_stops_only_loaders)
     world_on_start = use_small_limits;
     run(stall, 1, NULL);
 }
+
+enum { GET_ROWS = 32, LARGE_ROW_BYTES = 9000, WALK_GETS = 10 };
+
+/* Reads or writes large rows, GET_ROWS at a time. Returns how many were read from the table. */
+static CH_WAITS size_t walk(int from, int to, bool writes)
+{
+    size_t before = tablet_double_counts(world->tablet).rows_read;
+    for (int get = from; get < to; get++) {
+        struct base_arena arena = { 0 };
+        struct txn_key keys[GET_ROWS];
+        struct txn_value values[GET_ROWS];
+        uint64_t at;
+        for (int i = 0; i < GET_ROWS; i++) {
+            const char *key = base_arena_printf(&arena, "large%02d-%02d", get, i);
+            keys[i] = key_of(key);
+            if (writes)
+                OK(put(key, base_arena_printf(&arena, "%*s", LARGE_ROW_BYTES, ""), &at));
+        }
+        OK(txn_get(client, "db", 0, keys, GET_ROWS, soon(), &arena, values, &at));
+        base_arena_free(&arena);
+    }
+    return tablet_double_counts(world->tablet).rows_read - before;
+}
+
+static void walk_beyond_the_cache(void *arg)
+{
+    CH_FIBER_ENTRY();
+    walk(0, WALK_GETS, true);
+    rest(5 * CH_S);
+    walk(0, WALK_GETS, false);
+    cr_assert_lt(walk(0, WALK_GETS, false), WALK_GETS * GET_ROWS / 2);
+    for (int i = 0; i < 100; i++) /* rows that are read often get in */
+        walk(0, 1, false);
+    cr_assert_lt(walk(0, 1, false), GET_ROWS / 4);
+}
+
+Test(bulk, a_walk_over_large_rows_does_not_empty_the_row_cache)
+{
+    run(walk_beyond_the_cache, 1,
+        (const char *const[]){ "--cache-bytes=2MiB", "--sweep-every=10h", NULL });
+}

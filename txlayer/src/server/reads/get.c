@@ -15,6 +15,7 @@
 
 enum { CROWDED_RETRY_MS = 10 };
 enum { BULK_KEYS_MIN = 256 }; /* a get of so many keys is taken for a part of a long walk */
+enum { LARGE_KEYS_MIN = 16, LARGE_BYTES_MIN = 256 << 10, LARGE_EVICTS_ONE_IN = 32 };
 
 /* A key that memory does not know. */
 struct missing {
@@ -44,6 +45,19 @@ static size_t budget_of(const struct txn__get *get)
 static bool is_bulk(const struct txn__get *get)
 {
     return get->bulk || get->op->n_keys >= BULK_KEYS_MIN;
+}
+
+/* A walk over large rows has too few keys in a get to count as bulk. If it exceeds the cache,
+ * it would evict all rows, and its own before their next use. So a large get fills free room, but
+ * evicts only now and then, which still lets in the rows that are read often. */
+static bool is_worth_caching(const struct txn__lead *lead, const struct txn__get *get, size_t len)
+{
+    size_t keys = get->op->n_keys;
+    if (is_bulk(get))
+        return false;
+    return keys < LARGE_KEYS_MIN || keys * len < LARGE_BYTES_MIN ||
+           txn__rows_bytes(lead->rows) + 2 * len < lead->shard->config->cache_bytes ||
+           ch_random_below(lead->env, LARGE_EVICTS_ONE_IN) == 0;
 }
 
 static int order_missing(const void *a, const void *b)
@@ -83,7 +97,7 @@ static void run_trip(void *arg)
         missing->value->found = seen[k].found;
         missing->value->timestamp = seen[k].timestamp;
         missing->value->value = ch_data_of(seen[k].value);
-        if (!is_bulk(missing->get))
+        if (is_worth_caching(trip->lead, missing->get, seen[k].value.len))
             txn__rows_fill(trip->lead->rows, keys[k], timestamp, &seen[k]);
     }
 }
