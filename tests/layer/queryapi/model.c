@@ -5,7 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *const model_names[MODEL_PROPERTIES] = { "o.n", "p", "q", "s" };
+const char *model_names[MODEL_PROPERTIES] = { "o.n", "p", "q", "s" };
+
+void model_use_inner_keys(bool use)
+{
+    model_names[0] = use ? "o.__key__" : "o.n";
+}
 
 static const double doubles[] = { -INFINITY, -2.5, 0.0, 1.5, INFINITY, NAN };
 enum { DOUBLES = sizeof(doubles) / sizeof(doubles[0]) };

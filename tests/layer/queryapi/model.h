@@ -7,7 +7,9 @@
 #include "queryapi/ds.h"
 
 enum { MODEL_ENTITIES = 60, MODEL_PROPERTIES = 4, MODEL_VALUES = 3, MODEL_RESULTS = 4000 };
-extern const char *const model_names[MODEL_PROPERTIES]; /* in their order; the first is nested */
+extern const char *model_names[MODEL_PROPERTIES]; /* in their order; the first is nested */
+/* Names the first property o.__key__. Its keys are then those of entity values. */
+void model_use_inner_keys(bool use);
 
 /* In the public order. Within a type values are ordered by their number. */
 enum model_type { M_NONE, M_NULL, M_NUMBER, M_BOOLEAN, M_TEXT, M_DOUBLE, M_POINT, M_KEY };

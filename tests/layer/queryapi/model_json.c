@@ -79,6 +79,23 @@ static void put_property(struct base_buf *out, const struct model_entity *entity
     base_buf_put_str(out, "]}}");
 }
 
+/* The values that are no keys go to a property that has the dot in its name. */
+static void put_inner_keys(struct base_buf *out, const struct model_entity *entity)
+{
+    const struct model_value *values = entity->values[0];
+    struct model_entity others = { 0 };
+    base_buf_put_str(out, "'o':{'arrayValue':{'values':[{'entityValue':{}}");
+    for (int i = 0; i < (entity->counts[0] < 0 ? 1 : entity->counts[0]); i++)
+        if (values[i].type == M_KEY)
+            base_buf_printf(out, ",{'entityValue':{'key':{'path':[{'kind':'Z','id':'%d'}]}}}",
+                            values[i].number + 1);
+        else
+            others.values[0][others.counts[0]++] = values[i];
+    base_buf_put_str(out, others.counts[0] ? "]}},'o.__key__':" : "]}}");
+    if (others.counts[0])
+        put_property(out, &others, 0);
+}
+
 void model_put_entity(struct base_buf *out, const struct model_entity *entity)
 {
     bool first = true;
@@ -91,6 +108,11 @@ void model_put_entity(struct base_buf *out, const struct model_entity *entity)
             continue;
         base_buf_put_str(out, first ? "" : ",");
         first = false;
+        if (dot && strcmp(dot, ".__key__") == 0 && !entity->excluded[p] && entity->counts[p]) {
+            put_inner_keys(out, entity);
+            continue;
+        }
+        dot = dot && strcmp(dot, ".__key__") != 0 ? dot : NULL;
         if (dot)
             base_buf_printf(out, "'%.*s':{'entityValue':{'properties':{'%s':",
                             (int)(dot - model_names[p]), model_names[p], dot + 1);

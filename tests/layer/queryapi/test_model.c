@@ -530,6 +530,9 @@ BED_TEST(random_queries_agree_with_the_model)
     FOR_SEEDS (seed, 1, ROUNDS) {
         *w = (struct world){ .t = t, .model = { .random = seed * 77 } };
         snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+        model_use_inner_keys(seed % 2 == 0);
+        if (seed % 2 == 0)
+            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));
         for (; w->model.count < MODEL_ENTITIES; w->model.count++) {
             model_make_entity(&w->model, &w->model.entities[w->model.count], w->model.count + 1);
             store(w, w->model.count);

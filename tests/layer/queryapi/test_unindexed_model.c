@@ -216,6 +216,9 @@ BED_TEST(pages_are_the_same_with_and_without_indexes)
     FOR_SEEDS (seed, 1, ROUNDS) {
         *w = (struct world){ .t = t, .model = { .random = seed * 79 } };
         snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+        model_use_inner_keys(seed % 2 == 0);
+        if (seed % 2 == 0)
+            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));
         store_entities(w);
         ((struct qry_config *)t->server->config)->statistics_every = 0;
         for (int done = 0; done < QUERIES; done += check_query(w)) {
