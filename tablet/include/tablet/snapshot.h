@@ -40,4 +40,22 @@ struct base_status tab_snapshot_count(struct tab_client *client,
                                       struct base_arena *arena,
                                       struct tab_count *count) CH_WAITS BASE_MUST_CHECK;
 
+struct tab_run_read {
+    struct base_bytes value_min;
+    uint32_t key_skip, value_skip; /* leading bytes to leave out; a shorter value becomes empty */
+    bool no_timestamps;            /* the run's are 0 */
+    size_t skipped_max; /* rows without such a cell, after which the part ends; 0: no limit */
+};
+struct tab_run {
+    struct base_bytes rows; /* tablet/run.h; nobody has checked the bytes */
+    size_t count, skipped;
+    struct base_bytes next; /* as in a tab_count */
+};
+/* Returns the rows that tab_snapshot_count would count, in `arena`. The part ends before a row that
+ * has several such cells, or one with a qualifier. read->bytes limits the whole keys and the
+ * values. False: the server has made no progress or has no runs, so read with tab_snapshot_rows. */
+bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read *read,
+                      const struct tab_run_read *wanted, ch_time deadline, struct base_arena *arena,
+                      struct tab_run *run) CH_WAITS BASE_MUST_CHECK;
+
 #endif

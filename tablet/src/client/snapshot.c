@@ -22,7 +22,7 @@ enum {
     MESSAGE_BYTES_MAX = 32 << 10, /* of the keys of reads that share a call */
     PAGE_KEY_BYTES_MAX = 1 << 20,
     USUAL_PAGE_BYTES = 1 << 20,
-    REFUSED_S = 60, /* before a server without ReadPages is asked again */
+    REFUSED_S = 60, /* before a server without ReadPages or runs is asked again */
 };
 
 /* ---- one page ---- */
@@ -32,7 +32,7 @@ struct tab_page_server {
     char address[TAB_ADDRESS_BYTES];
     struct tab_client *client;
     struct ch_combiner combiner;
-    ch_time refused_until;
+    ch_time refused_until, runs_refused_until;
 };
 
 static CH_WAITS struct base_status send_reads(void *self, struct ch_combined_message *message)
@@ -111,7 +111,7 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
     if (!tab_owners_find(client->owners, ch_bytes_of(op->table_name), first, address))
         return NULL;
     struct tab_page_server *server = server_at(client, address);
-    if (ch_now(client->env) < server->refused_until)
+    if (ch_now(client->env) < MAX(server->refused_until, op->run ? server->runs_refused_until : 0))
         return NULL;
     struct ch_combined call = { .op = &op->base,
                                 .bytes = op->keys.len + op->start.len + op->end.len,
@@ -120,9 +120,12 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
                                 .arena = arena };
     enum base_code code = base_status_drop(ch_combine(&server->combiner, &call));
     const page_t *page = code == BASE_OK ? call.result : NULL;
-    if (page && page->served && tab_packed_is_well_formed(ch_bytes_of(page->rows)))
+    if (page && page->served &&
+        (op->run ? page->run : tab_packed_is_well_formed(ch_bytes_of(page->rows))))
         return page;
-    if (code == BASE_UNIMPLEMENTED)
+    if (page && page->served && op->run)
+        server->runs_refused_until = ch_in(client->env, REFUSED_S * CH_S);
+    else if (code == BASE_UNIMPLEMENTED)
         server->refused_until = ch_in(client->env, REFUSED_S * CH_S);
     else if (page ? page->elsewhere : code == BASE_UNAVAILABLE)
         tab_owners_forget(client->owners, ch_bytes_of(op->table_name), first);
@@ -175,6 +178,25 @@ struct base_status tab_snapshot_count(struct tab_client *client,
         return tab_plain_count(client, read, value_min, deadline, arena, count);
     *count = (struct tab_count){ page->cells, ch_bytes_of(page->next) };
     return BASE_STATUS_OK;
+}
+
+bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read *read,
+                      const struct tab_run_read *wanted, ch_time deadline, struct base_arena *arena,
+                      struct tab_run *run)
+{
+    BASE_ASSERT(!read->key_count && !read->reversed);
+    page_read op = page_read_of(read);
+    op.count = op.run = true;
+    op.value_min = ch_data_of(wanted->value_min);
+    op.key_skip = wanted->key_skip;
+    op.value_skip = wanted->value_skip;
+    op.no_timestamps = wanted->no_timestamps;
+    op.skipped_max = wanted->skipped_max;
+    const page_t *page = fetch(client, &op, read->start, deadline, arena);
+    if (page)
+        *run = (struct tab_run){ ch_bytes_of(page->rows), page->cells, page->skipped,
+                                 ch_bytes_of(page->next) };
+    return page != NULL;
 }
 
 /* ---- keys ---- */

@@ -6,12 +6,15 @@
 #include "sstable/iter.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "sstable/key.h"
+#include "sstable/block.h"
+#include "sstable/key_step.h"
 
 struct tab_merge {
     size_t count;
     struct tab_iter *best, *second;
+    size_t common; /* the length of their keys' common prefix; SIZE_MAX: not known */
     uint64_t moves;
     bool failed;
     bool twice; /* both have the same key */
@@ -46,6 +49,7 @@ void tab_merge_free(struct tab_merge *merge)
 static void choose(struct tab_merge *merge)
 {
     merge->best = merge->second = NULL;
+    merge->common = SIZE_MAX;
     for (size_t i = 0; i < merge->count; i++) {
         struct tab_iter *source = merge->sources[i];
         if (base_failed(source->status))
@@ -70,7 +74,17 @@ void tab_merge_seek(struct tab_merge *merge, struct base_bytes key)
     choose(merge);
 }
 
-void tab_merge_next(struct tab_merge *merge)
+/* After a step of the best source. False may also mean that a key is a prefix of the other. */
+static bool stays_best(struct tab_merge *merge)
+{
+    const struct base_bytes *key = &merge->best->key, *other = &merge->second->key;
+    size_t len = MIN(key->len, other->len);
+    size_t known = merge->common == SIZE_MAX ? 0 : MIN(merge->common, merge->best->shared);
+    merge->common = tab_key_common(key->data, other->data, known, len);
+    return merge->common < len && key->data[merge->common] < other->data[merge->common];
+}
+
+const struct tab_iter *tab_merge_next(struct tab_merge *merge)
 {
     while (merge->twice) {
         tab_iter_next(merge->second);
@@ -79,10 +93,17 @@ void tab_merge_next(struct tab_merge *merge)
     struct tab_iter *best = merge->best;
     BASE_ASSERT(best != NULL);
     merge->moves++;
-    tab_iter_next(best);
-    if (best->valid && (!merge->second || base_bytes_cmp(best->key, merge->second->key) < 0))
-        return;
-    choose(merge);
+    struct tab_entries *entries = best->entries;
+    if (entries && tab_entries_next_short(entries)) {
+        best->key.len = entries->key.len;
+        best->value = base_bytes(entries->value.data, entries->value.len);
+        best->shared = entries->shared;
+    } else {
+        tab_iter_next(best);
+    }
+    if (!best->valid || (merge->second && best->shared <= merge->common && !stays_best(merge)))
+        choose(merge);
+    return merge->failed ? NULL : merge->best;
 }
 
 void tab_merge_advance(struct tab_merge *merge, struct base_bytes key)

@@ -103,18 +103,21 @@ static inline const uint8_t *decode(struct tab_entries *at, size_t offset, size_
 bool tab_entries_next(struct tab_entries *at)
 {
     size_t lens[3];
+    if (tab_entries_next_short(at))
+        return true;
     if (at->next == at->end || at->malformed)
         return false;
     const uint8_t *bytes = decode(at, at->next, lens);
     at->malformed = !bytes || lens[0] > at->key.len;
     if (at->malformed)
         return false;
-    if (lens[0] + lens[1] >= at->key.cap)
-        base_buf_reserve(&at->key, lens[1] + 1);
-    memcpy(at->key.data + lens[0], bytes, lens[1]);
+    if (lens[0] + lens[1] + TAB_SHORT_KEY > at->key.cap)
+        base_buf_reserve(&at->key, lens[1] + TAB_SHORT_KEY);
+    at->shared = lens[0];
     at->key.len = lens[0] + lens[1];
     at->value = base_bytes(bytes + lens[1], lens[2]);
     at->next = (size_t)(at->value.data - at->data) + lens[2];
+    memcpy(at->key.data + lens[0], bytes, lens[1]);
     return true;
 }
 

@@ -35,6 +35,7 @@ bool tab_block_unpack(struct base_bytes stored, uint8_t *out) BASE_MUST_CHECK;
 struct tab_entries {
     struct base_buf key;
     struct base_bytes value;
+    size_t shared; /* the key begins with so many bytes of the key before */
     bool malformed;
     /* private */
     const uint8_t *data;
@@ -46,6 +47,26 @@ struct tab_entries {
 void tab_entries_open(struct tab_entries *at, struct base_bytes contents);
 void tab_entries_free(struct tab_entries *at);
 bool tab_entries_next(struct tab_entries *at);
+/* The same for the usual entry, whose key adds at most TAB_SHORT_KEY bytes. A copy of that fixed
+ * size needs no call. False: the cursor has not moved, so ask tab_entries_next. */
+enum { TAB_SHORT_KEY = 64 };
+static inline bool tab_entries_next_short(struct tab_entries *at)
+{
+    size_t start = at->next + 3;
+    if (start + TAB_SHORT_KEY > at->end || at->malformed)
+        return false;
+    const uint8_t *bytes = at->data + start;
+    size_t shared = bytes[-3], rest = bytes[-2], value = bytes[-1];
+    if ((shared | value) >= 0x80 || rest > TAB_SHORT_KEY || start + rest + value > at->end ||
+        shared > at->key.len || shared + TAB_SHORT_KEY > at->key.cap)
+        return false;
+    memcpy(at->key.data + shared, bytes, TAB_SHORT_KEY);
+    at->shared = shared;
+    at->key.len = shared + rest;
+    at->value = base_bytes(bytes + rest, value);
+    at->next = start + rest + value;
+    return true;
+}
 bool tab_entries_seek(struct tab_entries *at, struct base_bytes key); /* the first entry >= key */
 /* The last entry < *key; NULL: the last of all. */
 bool tab_entries_seek_before(struct tab_entries *at, const struct base_bytes *key);

@@ -27,6 +27,9 @@ struct tab_iter {
     struct base_bytes key, value;
     struct base_status status;
     uint64_t seq_max; /* greatest number of the entries that it had when the cursor was made */
+    size_t shared;    /* after a step: `key` begins with at least so many bytes of the key before */
+    /* If it is not NULL, a step within the block needs only to move this cursor (block.h). */
+    struct tab_entries *entries;
 };
 
 static inline void tab_iter_seek(struct tab_iter *iter, struct base_bytes key) CH_WAITS
@@ -54,7 +57,8 @@ struct tab_merge;
 struct tab_merge *tab_merge_new(struct tab_iter **sources, size_t count);
 void tab_merge_free(struct tab_merge *merge);
 void tab_merge_seek(struct tab_merge *merge, struct base_bytes key) CH_WAITS;
-void tab_merge_next(struct tab_merge *merge) CH_WAITS;
+/* Returns what tab_merge_at then would. */
+const struct tab_iter *tab_merge_next(struct tab_merge *merge) CH_WAITS;
 /* Moves only the sources that stand before `key`. That is a cheaper seek, if the merge has not
  * passed an entry at or after `key`. */
 void tab_merge_advance(struct tab_merge *merge, struct base_bytes key) CH_WAITS;

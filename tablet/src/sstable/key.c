@@ -1,7 +1,9 @@
 /* key.c: see key.h. */
 #include "key.h"
 
-enum { TAG_DELETE = 1, TAG_INSIDE = 2, SEQ_BYTES = 8, TS_BYTES = 8, ID_BYTES = 4 };
+#include "key_step.h"
+
+enum { TAG_DELETE = 1, TAG_INSIDE = TAB_TAG_INSIDE, SEQ_BYTES = 8, TS_BYTES = 8, ID_BYTES = 4 };
 
 static void put_seq(struct base_buf *out, uint64_t seq)
 {
@@ -130,53 +132,18 @@ struct base_bytes tab_key_row(struct base_bytes key)
     return base_bytes(key.data, ordered_len(key));
 }
 
-static size_t common_len(const uint8_t *a, const uint8_t *b, size_t len)
-{
-    size_t at = 0;
-    while (at + 8 <= len && base_get_le64(a + at) == base_get_le64(b + at))
-        at += 8;
-    while (at < len && a[at] == b[at])
-        at++;
-    return at;
-}
-
 bool tab_key_next_row(struct base_bytes key, struct base_buf *encoded, struct base_buf *plain)
 {
-    size_t old = encoded->len ? encoded->len - 2 : 0, len = plain->len;
-    size_t at = common_len(encoded->data, key.data, old < key.len ? old : key.len);
-    at -= at > 0 && key.data[at - 1] == 0; /* not into the middle of an escaped zero */
-    for (size_t i = at; i < old; i++)
-        len -= encoded->data[i] != 0;
-    if (encoded->cap < key.len || plain->cap < key.len) {
-        base_buf_reserve(encoded, key.len);
-        base_buf_reserve(plain, key.len);
-    }
-    uint8_t *copy = encoded->data, *out = plain->data;
-    for (; at + 1 < key.len; at++) {
-        uint8_t byte = copy[at] = key.data[at];
-        if (byte == 0) {
-            at++;
-            copy[at] = key.data[at];
-            if (key.data[at] == 1) {
-                encoded->len = at + 1;
-                plain->len = len;
-                return true;
-            }
-            if (key.data[at] != 0xff)
-                break;
-        }
-        out[len++] = byte;
-    }
-    encoded->len = plain->len = 0;
-    return false;
+    size_t common =
+        tab_key_common(encoded->data, key.data, 0, encoded->len < key.len ? encoded->len : key.len);
+    return tab_key_next_row_from(key, &common, encoded, plain);
 }
 
 bool tab_key_parse_cell(struct base_bytes key, size_t row_len, struct base_bytes column,
                         size_t family_len, struct tab_key *parsed)
 {
     size_t end = row_len + column.len, qualifier = row_len + 1 + family_len + 1 + ID_BYTES + 1;
-    if (key.len != end + 1 + TS_BYTES + SEQ_BYTES || key.data[end] != TAG_INSIDE ||
-        memcmp(key.data + row_len, column.data, column.len) != 0)
+    if (!tab_key_is_cell_of(key, row_len, column, &parsed->timestamp_us, &parsed->seq))
         return false;
     parsed->kind = TAB_CELL;
     parsed->row = base_bytes(key.data, row_len);
@@ -184,8 +151,6 @@ bool tab_key_parse_cell(struct base_bytes key, size_t row_len, struct base_bytes
     parsed->family = base_bytes(key.data + row_len + 1, family_len);
     parsed->family_id = __builtin_bswap32(base_get_le32(key.data + qualifier - 1 - ID_BYTES));
     parsed->qualifier = base_bytes(key.data + qualifier, end - 2 - qualifier);
-    parsed->timestamp_us = (int64_t)(~base_get_be64(key.data + end + 1) ^ (1ULL << 63));
-    parsed->seq = tab_key_seq(key);
     return true;
 }
 

@@ -212,6 +212,8 @@ static bool arrives(cursor_t *cursor, bool found)
     cursor->base.unloaded = false;
     cursor->base.key = base_buf_bytes(&cursor->entries.key);
     cursor->base.value = cursor->entries.value;
+    cursor->base.shared = cursor->entries.shared;
+    cursor->base.entries = found && !cursor->marks ? &cursor->entries : NULL;
     if (!found)
         tab__is_well_formed(cursor, !cursor->entries.malformed);
     return found || base_failed(cursor->base.status);
@@ -239,6 +241,8 @@ static void defer(cursor_t *cursor, size_t number, struct base_bytes key)
     tab__block_reach(cursor, number);
     cursor->base.valid = cursor->base.unloaded = true;
     cursor->base.key = key;
+    cursor->base.shared = 0;
+    cursor->base.entries = NULL;
     cursor->base.value = BASE_BYTES_EMPTY;
 }
 

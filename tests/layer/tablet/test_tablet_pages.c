@@ -3,7 +3,9 @@
 
 #include "chassis/sync.h"
 #include "client/packed.h"
+#include "client/snapshot_plain.h"
 #include "placing/story.h"
+#include "tablet/run.h"
 #include "tablet/snapshot.h"
 
 enum { KEYS = 400, COLUMNS = 2, TIMES = 3, READERS = 8, READS = 60 };
@@ -172,6 +174,137 @@ Test(tablet_pages, reads_agree_with_a_model_while_tablets_change_and_blocks_fail
     for (uint64_t seed = 1; seed <= 4; seed++)
         story_run(read_while_tablets_change, seed,
                   FLAGS("--memtable-bytes=16KiB", "--block-cache-bytes=4KiB"), NULL);
+}
+
+/* ---- rows that mostly have one cell ---- */
+
+/* Base64 of a key with many zeros, ones and FFs, since those bytes also mark a row's end. */
+static const char *random_key(int parts)
+{
+    static const char *const some[] = { "AAAA", "AAAB", "AP8A", "AAEC", "YWJj", "/wD/" };
+    const char *key = "";
+    while (parts--)
+        key = base_arena_printf(&arena, "%s%s", key, some[roll(6)]);
+    return key;
+}
+
+static CH_WAITS void change_at_random(void)
+{
+    static const char *const rare[] = {
+        "'deleteFromRow':{}",
+        "'deleteFromFamily':{'familyName':'f'}",
+        "'deleteFromColumn':{'familyName':'f'}",
+        "'deleteFromColumn':{'familyName':'f','timeRange':{'startTimestampMicros':4000}}",
+        "'setCell':{'familyName':'f','columnQualifier':'cQ==','value':'Ag=='}",
+    };
+    static const char *const some[] = { "AA==", "AQ==", "AQI=", "AwQF" };
+    const char *set =
+        base_arena_printf(&arena, "'setCell':{'familyName':'f','timestampMicros':%d,'value':'%s'}",
+                          roll(8) * 1000, some[roll(4)]);
+    ask_server(0, DATA(MUTATE_ROW),
+               base_arena_printf(&arena,
+                                 "{'tableName':'" CELL_TABLE "','rowKey':'%s','mutations':[{%s}]}",
+                                 random_key(1 + roll(5)), roll(10) ? set : rare[roll(5)]));
+}
+
+struct shown {
+    struct tab_run_read as;
+    struct base_buf text;
+    size_t cells;
+};
+
+static void show_cell(struct shown *shown, struct base_bytes key, struct base_bytes value,
+                      int64_t timestamp_us)
+{
+    base_buf_put_lenbytes(&shown->text, key);
+    base_buf_put_lenbytes(&shown->text, value);
+    base_buf_put_le64(&shown->text, (uint64_t)timestamp_us);
+    shown->cells++;
+}
+
+static bool show_as_run(void *self, const struct tab_row *row)
+{
+    const struct tab_run_read *as = &((struct shown *)self)->as;
+    for (const struct tab_cell *at = row->cells; at < row->cells + row->cell_count; at++) {
+        size_t cut = as->value_skip < at->value.len ? as->value_skip : at->value.len;
+        if (base_bytes_cmp(at->value, as->value_min) >= 0)
+            show_cell(self, base_bytes(row->key.data + as->key_skip, row->key.len - as->key_skip),
+                      base_bytes(at->value.data + cut, at->value.len - cut),
+                      as->no_timestamps ? 0 : at->timestamp_us);
+    }
+    return true;
+}
+
+/* Compares with ReadRows, which takes no shortcut. Returns the number of cells. */
+static CH_WAITS size_t compare_plain(struct tab_snapshot_read read, struct shown got)
+{
+    struct shown plain = { got.as };
+    OK(tab_plain_rows(client, &read, cell_in(cell, 60 * CH_S), show_as_run, &plain));
+    cr_assert(base_bytes_eq(base_buf_keep(&arena, &got.text), base_buf_keep(&arena, &plain.text)));
+    return plain.cells;
+}
+
+/* Returns the number of rows in the run. */
+static CH_WAITS size_t check_run(struct tab_snapshot_read read)
+{
+    struct shown got = { { base_bytes("\1\2", roll(3)), roll(3), roll(3), roll(2), roll(20) } };
+    struct base_buf key = { 0 };
+    struct tab_run run;
+    struct tab_count count;
+    if (!tab_snapshot_run(client, &read, &got.as, cell_in(cell, 60 * CH_S), &arena, &run))
+        return 0;
+    cr_assert((!read.rows_max || run.count <= read.rows_max) &&
+              (!got.as.skipped_max || run.skipped <= got.as.skipped_max));
+    for (struct tab_run_row row = { 0 }; run.rows.len;) {
+        cr_assert(tab_run_take(&run.rows, &row) && row.shared <= key.len);
+        key.len = row.shared;
+        base_buf_put_bytes(&key, row.rest);
+        show_cell(&got, base_buf_bytes(&key), row.value, row.timestamp_us);
+    }
+    base_buf_free(&key);
+    read.rows_max = 0;
+    read.end = run.next.len ? run.next : read.end;
+    cr_assert_eq(compare_plain(read, got), run.count);
+    OK(tab_snapshot_count(client, &read, got.as.value_min, cell_in(cell, 60 * CH_S), &arena,
+                          &count));
+    cr_assert_eq(count.cells, run.count);
+    return run.count;
+}
+
+static CH_WAITS void read_alike_rows(void)
+{
+    size_t in_runs = 0;
+    ask_server(0, ADMIN(MODIFY_COLUMN_FAMILIES),
+               "{'name':'" CELL_TABLE "','modifications':[{'id':'f','update':{'gcRule':{}}}]}");
+    for (int round = 0; round < 300; round++) {
+        for (int i = 0; i < 8; i++)
+            change_at_random();
+        if (!roll(30))
+            ask_server(0, ADMIN(DROP_ROW_RANGE),
+                       base_arena_printf(&arena, "{'name':'" CELL_TABLE "','rowKeyPrefix':'%s'}",
+                                         random_key(1 + roll(2))));
+        const Google__Bigtable__V2__ReadRowsRequest *ends = request_of(
+            DATA(READ_ROWS), base_arena_printf(&arena, "{'rows':{'rowKeys':['%s','%s']}}",
+                                               random_key(roll(4)), random_key(roll(4))));
+        struct tab_snapshot_read read = { BASE_BYTES_LIT(CELL_TABLE), (1 + roll(12)) * 1000LL,
+                                          .start = ch_bytes_of(ends->rows->row_keys[0]),
+                                          .end = ch_bytes_of(ends->rows->row_keys[1]) };
+        struct shown got = { 0 };
+        read.bulk = roll(2);
+        read.end.len *= base_bytes_cmp(read.start, read.end) < 0;
+        read.rows_max = roll(2) ? (size_t)roll(50) : 0;
+        read.bytes = roll(2) ? (size_t)roll(3000) : 0;
+        OK(tab_snapshot_rows(client, &read, cell_in(cell, 60 * CH_S), show_as_run, &got));
+        compare_plain(read, got);
+        in_runs += check_run(read);
+    }
+    cr_assert_gt(in_runs, 1000);
+}
+
+Test(tablet_pages, pages_counts_and_runs_agree_with_read_rows_among_all_kinds_of_deletions)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++)
+        story_run(read_alike_rows, seed, FLAGS("--memtable-bytes=32KiB"), NULL);
 }
 
 static CH_WAITS void read_from_owners(void)

@@ -1,5 +1,5 @@
-/* data_pages.c: ReadPages answers several snapshot reads, each with one page of packed rows or with
- * a count. It reads only this server's tablets, and passes nothing on.
+/* data_pages.c: ReadPages answers several snapshot reads, each with one page of packed rows, with
+ * a count or with a run. It reads only this server's tablets, and passes nothing on.
  *
  * Invariants:
  * 1. A page has whole rows, and a page that is served has made progress.
@@ -13,11 +13,15 @@
 #include "chassis/sim.h"
 #include "client/packed.h"
 #include "data.h"
+#include "engine/alike.h"
+#include "tablet/run.h"
 
 enum {
     CALL_BYTES_MAX = 2 * TAB_PAGE_BYTES_MAX,
     PAGE_MS = 100,
-    LOOK_ROWS = 16, /* between two looks at the clock */
+    LOOK_ROWS = 16,         /* between two looks at the clock */
+    ALIKE_ROWS = 32,        /* that count as one of those, if the reader's shortcut finds them */
+    ALIKE_VALUE_BYTES = 64, /* of such a row, at most */
     /* Keys are dense if one lies at most NEAR_ROWS behind the one before. They then share a cursor,
      * which reads ahead, until one is more than FAR_ROWS away. Other keys get a cursor each,
      * because only such a cursor can leave out files by their Bloom filters. */
@@ -37,6 +41,10 @@ struct page {
     struct tab_schema *schema;
     struct base_buf rows;
     uint64_t looked, taken; /* rows; taken: those with cells in the answer */
+    uint64_t steps;
+    size_t bytes; /* of the rows, with whole keys */
+    uint64_t rows_max, bytes_max, skipped_max;
+    size_t shared; /* the cursor's row begins with at least so many bytes of the run's last row */
     bool over;
     struct base_bytes key, keys; /* the next key, and those behind it; no key: none is left */
 };
@@ -90,60 +98,157 @@ static void close_cursor(struct tab_cursor *cursor)
     base_status_drop(tab_cursor_close(cursor, BASE_STATUS_OK));
 }
 
-/* Counts a row or a missing key, and decides whether the page ends behind it. */
+/* Counts a row or a missing key, and decides whether the page is full. */
+static inline void note_row(struct page *page, const struct tab_cursor *cursor)
+{
+    cursor->tablet->load.rows++;
+    page->looked++;
+    page->over = page->taken >= page->rows_max || page->bytes >= page->bytes_max ||
+                 page->looked - page->taken >= page->skipped_max;
+}
+
+/* The same, and now and then it looks for other reasons to end the page. */
 static CH_WAITS void note_progress(struct page *page, const struct tab_cursor *cursor)
 {
-    const Strata__Tablet__V1__PageRead *read = page->read;
-    page->out->served = true;
-    cursor->tablet->load.rows++;
-    page->over = (read->rows_max && page->taken >= read->rows_max) ||
-                 (page->rows.len && page->rows.len >= MIN(read->bytes_max, TAB_PAGE_BYTES_MAX));
-    if (++page->looked % LOOK_ROWS || page->over)
+    note_row(page, cursor);
+    if (++page->steps % LOOK_ROWS || page->over)
         return;
     ch_yield_if_long();
     page->over = ch_now(page->server->env) >= page->until || ch_cancelled() ||
                  cursor->tablet->state != TAB_SERVING || tab_cursor_stale(cursor);
 }
 
-/* Takes the row at which the cursor stands. False: it cannot, and the page is as before. */
-static CH_WAITS bool take_cells(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
+static inline bool is_wanted(const struct page *page, struct tab_cursor *cursor,
+                             const struct tab_cell_view *cell)
 {
-    struct tab_cell_view cell;
-    size_t before = page->rows.len;
-    uint64_t cells = 0;
-    bool fits = true;
-    while (fits && tab_row_reader_next_cell(&cursor->reader, &cell)) {
-        tab_cursor_note_cell(cursor, &cell);
-        if (page->read->count) {
-            cells += base_bytes_cmp(cell.value, ch_bytes_of(page->read->value_min)) >= 0;
-            continue;
-        }
-        size_t len = page->rows.len;
-        fits = *page->call_bytes + cell.value.len <= CALL_BYTES_MAX;
-        if (fits)
-            tab_packed_put(&page->rows, cells++ ? BASE_BYTES_EMPTY : row,
-                           &(struct tab_cell){ cell.family->name, cell.qualifier, cell.value,
-                                               cell.timestamp_us });
-        *page->call_bytes += page->rows.len - len;
-    }
-    if (!fits || !is_sound(cursor)) {
-        page->rows.len = before;
+    struct base_bytes least = ch_bytes_of(page->read->value_min);
+    if (tab_is_tombstone(cell->value))
+        tab_cursor_note_cell(cursor, cell);
+    if (!page->read->count)
+        return true;
+    return least.len == 1 ? cell->value.len && cell->value.data[0] >= least.data[0]
+                          : base_bytes_cmp(cell->value, least) >= 0;
+}
+
+/* Appends a cell of the cursor's row. False: it does not fit. */
+static bool put_cell(struct page *page, const struct tab_cursor *cursor,
+                     const struct tab_cell_view *cell, bool first)
+{
+    struct base_bytes row = base_buf_bytes(&cursor->reader.plain);
+    size_t before = page->rows.len, skip = page->read->key_skip;
+    if (*page->call_bytes + cell->value.len > CALL_BYTES_MAX)
+        return false;
+    if (!page->read->run) {
+        tab_packed_put(&page->rows, first ? row : BASE_BYTES_EMPTY,
+                       &(struct tab_cell){ cell->family->name, cell->qualifier, cell->value,
+                                           cell->timestamp_us });
+        page->bytes = page->rows.len;
+    } else if (first && !cell->qualifier.len && skip <= row.len) {
+        size_t from = MAX(skip, page->shared), cut = MIN(cell->value.len, page->read->value_skip);
+        const struct tab_run_row out = { from - skip,
+                                         { row.data + from, row.len - from },
+                                         { cell->value.data + cut, cell->value.len - cut },
+                                         page->read->no_timestamps ? 0 : cell->timestamp_us };
+        tab_run_put(&page->rows, &out);
+        page->shared = row.len;
+        page->bytes += row.len + out.value.len;
+    } else {
         return false;
     }
-    page->out->cells += cells;
-    page->taken += cells > 0;
+    *page->call_bytes += page->rows.len - before;
     return true;
 }
 
-static CH_WAITS bool take_row(struct page *page, struct tab_cursor *cursor, struct base_bytes row)
+/* What a row has added to the page so far. */
+struct taking {
+    size_t before; /* the length of the page's rows without it */
+    uint64_t cells;
+    bool refused;
+};
+
+static inline void take_cell(struct page *page, struct tab_cursor *cursor,
+                             const struct tab_cell_view *cell, struct taking *row)
 {
-    bool taken = take_cells(page, cursor, row);
+    if (!is_wanted(page, cursor, cell))
+        return;
+    if (!page->read->count || page->read->run)
+        row->refused = !put_cell(page, cursor, cell, !row->cells);
+    row->cells++;
+}
+
+/* Takes the rest of the row at which the cursor stands. False: it cannot, and the page is as before
+ * that row. */
+static CH_WAITS bool take_rest(struct page *page, struct tab_cursor *cursor, struct taking row)
+{
+    struct tab_cell_view cell;
+    while (!row.refused && tab_row_reader_next_cell(&cursor->reader, &cell))
+        take_cell(page, cursor, &cell, &row);
+    if (row.refused || !is_sound(cursor)) {
+        page->rows.len = row.before;
+        return false;
+    }
+    page->out->cells += row.cells;
+    page->taken += row.cells > 0;
+    return true;
+}
+
+static CH_WAITS bool take_cells(struct page *page, struct tab_cursor *cursor)
+{
+    return take_rest(page, cursor, (struct taking){ page->rows.len });
+}
+
+static CH_WAITS bool take_row(struct page *page, struct tab_cursor *cursor)
+{
+    bool taken = take_cells(page, cursor);
     if (taken)
         note_progress(page, cursor);
     return taken;
 }
 
 /* ---- ranges ---- */
+
+/* The row begins with at least *common bytes of `end`. That number is made exact. */
+static inline bool is_before(struct base_bytes row, struct base_bytes end, size_t *common)
+{
+    size_t at = *common = tab_key_common(row.data, end.data, *common, MIN(row.len, end.len));
+    return !end.len || (at < end.len && (at == row.len || row.data[at] < end.data[at]));
+}
+
+/* Takes the cursor's row, and the rows before `end` that the reader's shortcut finds behind it.
+ * False: the page ends before the row at which the cursor then stands. */
+static CH_WAITS bool take_alike(struct page *page, struct tab_cursor *cursor, struct base_bytes end)
+{
+    struct tab_row_reader *reader = &cursor->reader;
+    struct taking row = { page->rows.len };
+    struct tab_cell_view cell;
+    size_t common = 0, kept = 0;
+    page->shared = 0;
+    if (page->over || !is_before(base_buf_bytes(&reader->plain), end, &common))
+        return false;
+    bool found = tab_row_reader_next_cell(reader, &cell);
+    const struct tab_iter *entry = found ? tab_alike_begin(reader, &cell) : NULL;
+    while (found) {
+        take_cell(page, cursor, &cell, &row);
+        if (row.refused || !entry || !tab_alike_next(reader, &entry, &cell, &kept))
+            break;
+        page->out->cells += row.cells;
+        page->taken += row.cells;
+        page->shared = MIN(page->shared, kept);
+        row = (struct taking){ page->rows.len };
+        if (page->looked % ALIKE_ROWS && cell.value.len <= ALIKE_VALUE_BYTES)
+            note_row(page, cursor);
+        else
+            note_progress(page, cursor);
+        common = MIN(common, kept);
+        if (page->over ||
+            (common == kept && !is_before(base_buf_bytes(&reader->plain), end, &common)))
+            return false;
+    }
+    if (!take_rest(page, cursor, row))
+        return false;
+    note_progress(page, cursor);
+    return true;
+}
 
 /* Both read a span of the cursor's tablet. They return where its rest begins or ends, in the page's
  * arena. Empty: no row is left, or the cursor has failed. */
@@ -152,10 +257,13 @@ static CH_WAITS struct base_bytes read_up(struct page *page, struct tab_cursor *
 {
     struct base_bytes row;
     tab_row_reader_seek(&cursor->reader, span.start);
-    while (tab_row_reader_next_row(&cursor->reader, &row) &&
-           (!span.end.len || base_bytes_cmp(row, span.end) < 0))
-        if (page->over || !take_row(page, cursor, row))
-            return base_bytes_dup(page->arena, row);
+    while (tab_row_reader_next_row(&cursor->reader, &row)) {
+        if (take_alike(page, cursor, span.end))
+            continue;
+        row = base_buf_bytes(&cursor->reader.plain);
+        return tab_range_holds(span.start, span.end, row) ? base_bytes_dup(page->arena, row)
+                                                          : BASE_BYTES_EMPTY;
+    }
     return BASE_BYTES_EMPTY;
 }
 
@@ -170,7 +278,7 @@ static CH_WAITS struct base_bytes read_down(struct page *page, struct tab_cursor
            tab_row_reader_prev_row(&cursor->reader, base_buf_bytes(&last), !last.len, &row) &&
            base_bytes_cmp(row, span.start) >= 0) {
         base_buf_set(&last, row);
-        if (page->over || !take_row(page, cursor, row))
+        if (page->over || !take_row(page, cursor))
             rest = tab_key_after(page->arena, base_buf_bytes(&last));
     }
     base_buf_free(&last);
@@ -190,7 +298,7 @@ static CH_WAITS void read_range(struct page *page)
         struct base_bytes next =
             down ? read_down(page, &cursor, span) : read_up(page, &cursor, span);
         struct base_bytes edge = down ? span.start : span.end;
-        page->out->served = (page->out->served || !next.len) && is_sound(&cursor);
+        page->out->served = (page->looked || !next.len) && is_sound(&cursor);
         if (!next.len && !base_bytes_eq(edge, down ? asked.start : asked.end))
             next = edge; /* the range goes on in another tablet */
         page->out->next = ch_data_of(next);
@@ -217,7 +325,7 @@ static CH_WAITS struct base_bytes step(struct tab_cursor *cursor)
 static CH_WAITS bool take_if_key(struct page *page, struct tab_cursor *cursor,
                                  struct base_bytes row)
 {
-    return base_bytes_eq(row, page->key) ? take_cells(page, cursor, row) : is_sound(cursor);
+    return base_bytes_eq(row, page->key) ? take_cells(page, cursor) : is_sound(cursor);
 }
 
 /* A caller learns from a tombstone when its row was deleted. Bloom filters spare most files. */
@@ -244,6 +352,7 @@ static CH_WAITS void take_key(struct page *page, struct tab_cursor *cursor, stru
         return;
     }
     note_progress(page, cursor);
+    page->out->served = true;
     page->out->keys_read++;
     next_key(page);
 }
@@ -346,6 +455,11 @@ static void read_page(void *arg)
         base_status_drop(tab_server_schema(page->server, table, false, page->deadline,
                                            &page->schema)) != BASE_OK)
         return;
+    if (page->read->run && (page->read->reversed || page->read->keys.len))
+        page->over = true;
+    page->rows_max = page->read->rows_max ? page->read->rows_max : UINT64_MAX;
+    page->skipped_max = page->read->skipped_max ? page->read->skipped_max : UINT64_MAX;
+    page->bytes_max = MAX(1, MIN(page->read->bytes_max, TAB_PAGE_BYTES_MAX));
     page->until = ch_in(page->server->env, PAGE_MS * CH_MS);
     if (page->read->keys.len)
         read_keys(page);
@@ -353,9 +467,12 @@ static void read_page(void *arg)
         read_range(page);
     ch_count(page->server->store.rows_read, page->looked);
     if (page->out->served) {
+        page->out->run = page->read->run;
+        page->out->skipped = page->read->run ? page->looked - page->taken : 0;
         page->out->rows = ch_data_of(base_buf_keep(page->arena, &page->rows));
-        ch_sim_probe(page->server->env,
-                     page->read->count ? "tablet page counted" : "tablet page served");
+        ch_sim_probe(page->server->env, page->read->count && !page->read->run
+                                            ? "tablet page counted"
+                                            : "tablet page served");
     }
     base_buf_free(&page->rows);
     tab_schema_unref(page->schema);
