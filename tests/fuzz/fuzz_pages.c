@@ -3,6 +3,7 @@
 #include "client/packed.h"
 #include "client/page.h"
 #include "fuzz.h"
+#include "tablet/run.h"
 
 enum { ROWS_MAX = 8 };
 
@@ -51,8 +52,10 @@ static bool try_scan_reply(struct base_bytes bytes)
         return false;
     BASE_ASSERT(code == BASE_OK && page.mapped_count <= page.count);
     for (size_t i = 0; reply->n_rows == 0 && i < page.count; i++) {
-        fuzz_check_within(page.rows[i].key, ch_bytes_of(reply->packed_rows));
-        fuzz_check_within(page.rows[i].value, ch_bytes_of(reply->packed_rows));
+        if (!reply->run.len)
+            fuzz_check_within(page.rows[i].key, ch_bytes_of(reply->packed_rows));
+        fuzz_check_within(page.rows[i].value,
+                          ch_bytes_of(reply->run.len ? reply->run : reply->packed_rows));
         if (i < page.mapped_count)
             fuzz_check_within(page.mapped[i].value, ch_bytes_of(reply->packed_mapped));
     }
@@ -73,7 +76,14 @@ static void scan_reply_put(struct base_buf *out)
     }
     reply.mapped = mapped;
     reply.n_mapped = fuzz_below(page.count + 1);
-    txn__page_to_reply(&page, fuzz_below(4), &reply);
+    if (fuzz_below(3) == 0) {
+        struct base_buf run = { 0 };
+        for (; reply.count < page.count; reply.count++)
+            tab_run_put(&run, &(struct tab_run_row){ reply.count, some_bytes(1), some_bytes(0),
+                                                     (int64_t)fuzz_next() });
+        reply.run = ch_data_of(base_buf_keep(&arena, &run));
+    }
+    txn__page_to_reply(&page, reply.run.len || fuzz_below(4), &reply);
     ch_proto_encode(&reply.base, out);
 }
 

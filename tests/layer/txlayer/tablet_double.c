@@ -3,11 +3,13 @@
 #include "tablet_double.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/proto.h"
 #include "chassis/sim.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet/drop.h"
+#include "tablet/run.h"
 #include "tablet_double_store.h"
 #include "tablet_double_versions.h"
 
@@ -439,6 +441,62 @@ struct base_status tab_snapshot_count(struct tab_client *client,
                                       struct base_arena *arena, struct tab_count *count)
 {
     return tab_plain_count(client, read, value_min, deadline, arena, count);
+}
+
+struct run_maker {
+    const struct tab_snapshot_read *read;
+    const struct tab_run_read *wanted;
+    struct base_arena *arena;
+    struct tab_run *run;
+    struct base_buf rows;
+    struct base_bytes last;
+    size_t bytes;
+};
+
+static bool add_to_run(void *self, const struct tab_row *row)
+{
+    struct run_maker *maker = self;
+    const struct tab_run_read *wanted = maker->wanted;
+    const struct tab_cell *cell = row->cells;
+    struct tab_run *run = maker->run;
+    struct base_bytes key = base_bytes_dup(maker->arena, row->key);
+    if (run->count == maker->read->rows_max || run->skipped == wanted->skipped_max ||
+        maker->bytes >= maker->read->bytes || row->cell_count > 1 || cell->qualifier.len) {
+        run->next = key;
+        return false;
+    }
+    if (base_bytes_cmp(cell->value, wanted->value_min) < 0) {
+        run->skipped++;
+        return true;
+    }
+    size_t from = wanted->key_skip, cut = MIN(wanted->value_skip, cell->value.len);
+    while (from < MIN(key.len, maker->last.len) && key.data[from] == maker->last.data[from])
+        from++;
+    const struct tab_run_row out = { from - wanted->key_skip,
+                                     { key.data + from, key.len - from },
+                                     { cell->value.data + cut, cell->value.len - cut },
+                                     wanted->no_timestamps ? 0 : cell->timestamp_us };
+    tab_run_put(&maker->rows, &out);
+    maker->last = key;
+    maker->bytes += key.len + out.value.len;
+    run->count++;
+    return true;
+}
+
+bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read *read,
+                      const struct tab_run_read *wanted, ch_time deadline, struct base_arena *arena,
+                      struct tab_run *run)
+{
+    struct run_maker maker = { read, wanted, arena, run };
+    struct tab_snapshot_read all = *read;
+    if (client->tablet->faults.no_runs)
+        return false;
+    all.rows_max += wanted->skipped_max;
+    *run = (struct tab_run){ 0 };
+    enum base_code code =
+        base_status_drop(tab_snapshot_rows(client, &all, deadline, add_to_run, &maker));
+    run->rows = base_buf_keep(arena, &maker.rows);
+    return code == BASE_OK && (run->count || run->skipped || !run->next.len);
 }
 
 struct base_status tab_set_horizon(struct tab_client *client, const struct tab_horizon *horizon,

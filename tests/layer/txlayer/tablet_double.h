@@ -16,6 +16,7 @@ struct tablet_double_faults {
     struct base_bytes large; /* a scan takes large_row for each row with this prefix */
     ch_time large_row;
     const char *stuck; /* MutateRows fails if a cell's value contains this; or NULL */
+    bool no_runs;      /* as a plain Bigtable service, or an older tabletserver */
 };
 
 struct tablet_double;

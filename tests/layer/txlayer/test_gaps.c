@@ -158,12 +158,16 @@ static void long_scans(void *arg)
     CH_FIBER_ENTRY();
     size_t live = 20000 / dead_each;
     begin(live * dead_each, live);
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .no_runs = true });
     struct cost first = check_scan((struct txn_scan){ .bulk = true }, 0);
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 4; i++) {
+        tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .no_runs = i < 3 });
         check_scan((struct txn_scan){ .limit = 20 + i }, 0);
         struct cost again = check_scan((struct txn_scan){ .bulk = true, .descending = i == 1 }, 0);
         cr_expect(again.calls <= first.calls ||
-                  again.rows + 2000 * (again.calls - first.calls) <= first.rows);
+                      again.rows + 2000 * (again.calls - first.calls) <= first.rows,
+                  "scan %d: %zu rows in %zu calls, at first %zu in %zu", i, again.rows, again.calls,
+                  first.rows, first.calls);
     }
     if (dead_each >= 50)
         cr_expect_lt(check_scan((struct txn_scan){ .count_only = true }, 0).rows, 3 * live);
@@ -178,6 +182,20 @@ Test(gaps, a_long_scan_makes_no_call_for_each_gap)
         dead_each = shares[i];
         run(long_scans, 1, flags);
     }
+}
+
+static void sparse_runs(void *arg)
+{
+    CH_FIBER_ENTRY();
+    begin(3000, 10);
+    check_scan((struct txn_scan){ .bulk = true }, 0);
+    cr_expect_lt(check_scan((struct txn_scan){ .bulk = true }, 0).rows, 50);
+}
+
+Test(gaps, a_bulk_scan_records_and_skips_large_gaps)
+{
+    /* R9. A run would read all the tombstones each time. */
+    run_both(sparse_runs);
 }
 
 static void large_rows(void *arg)

@@ -195,12 +195,34 @@ Test(scans, mapped_rows_are_those_of_the_same_snapshot_or_unread)
 
 static const char *const counting[] = { "--spread-commits=0", "--count-rows=2", NULL };
 
+/* R9: a bulk scan has the rows of an ordinary one. Returns the timestamp. */
+static CH_WAITS uint64_t compare_bulk(struct txn_scan scan, uint64_t timestamp,
+                                      struct base_arena *arena)
+{
+    struct txn_page page = { .more = true, .read_at = timestamp }, plain;
+    scan.keys_only = scan.limit % 2;
+    scan.no_timestamps = scan.limit % 3;
+    for (scan.bulk = true; page.more && !scan.descending; txn_scan_advance(&scan, &page)) {
+        OK(txn_scan(client, "db", page.read_at, &scan, soon(), arena, &page));
+        const struct txn_scan covered = { scan.start, page.more ? page.next : scan.end,
+                                          .keys_only = scan.keys_only };
+        OK(txn_scan(client, "db", page.read_at, &covered, soon(), arena, &plain));
+        cr_assert(page.count == plain.count && (!scan.limit || page.count <= scan.limit));
+        for (size_t i = 0; i < page.count; i++)
+            cr_assert(base_bytes_eq(page.rows[i].key, plain.rows[i].key) &&
+                      base_bytes_eq(page.rows[i].value, plain.rows[i].value) &&
+                      (scan.no_timestamps || page.rows[i].timestamp == plain.rows[i].timestamp));
+    }
+    return page.read_at;
+}
+
 /* Counts page by page, and compares each page with a scan of what it has covered. */
 static CH_WAITS size_t count_of(struct txn_scan scan, uint64_t timestamp)
 {
     struct base_arena arena = { 0 };
     struct txn_page page = { .more = true, .read_at = timestamp };
     size_t count = 0;
+    page.read_at = compare_bulk(scan, timestamp, &arena);
     for (scan.count_only = true; page.more; txn_scan_advance(&scan, &page)) {
         struct txn_scan covered = { .start = scan.start, .end = scan.end };
         struct txn_page rows;
@@ -244,6 +266,7 @@ static void counted(void *arg)
 {
     CH_FIBER_ENTRY();
     count_around_writes("txlayer range counted by the table");
+    cr_assert(probes("txlayer run passed on"));
 }
 
 Test(scans, the_table_counts_only_when_it_has_every_commit)
@@ -257,6 +280,7 @@ static void counted_spread(void *arg)
     CH_FIBER_ENTRY();
     spread_abc();
     count_around_writes("txlayer spread range counted by the table");
+    cr_assert(probes("txlayer spread run passed on"));
 }
 
 Test(scans, the_table_counts_only_when_it_has_the_commits_of_all_owners)

@@ -249,6 +249,7 @@ Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
                                           "queryapi build halved a batch",
                                           "queryapi build page overtook",
                                           "txlayer range counted by the table",
+                                          "txlayer run passed on",
                                           "txlayer spread range counted by the table",
                                           "txlayer scans shared a message",
                                           "tablet reads shared a call",

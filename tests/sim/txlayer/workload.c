@@ -164,6 +164,7 @@ static CH_WAITS struct base_status read_some(struct workload *work, struct work_
         struct txn_page page = { .more = true };
         bool counts = ch_random_below(work->env, 3) == 0;
         size_t unseen = 0;
+        range.bulk = range.limit % 3 == 1;
         if (counts) /* first, while the table may still lack commits */
             BASE_TRY(count_rows(work, txn, range, &timestamp, &unseen));
         while (page.more) {

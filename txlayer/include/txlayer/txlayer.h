@@ -104,6 +104,7 @@ struct txn_scan {
     /* Further rows to read in the same round trip. The txserver may leave any of them unread. */
     struct base_bytes common;          /* the key of a common row, or empty */
     const struct txn_mapping *mapping; /* or NULL */
+    bool no_timestamps; /* the rows' timestamps may be 0, which makes a bulk scan cheaper */
 };
 struct txn_page {
     struct txn_row *rows; /* in the scan's order; in its arena, like `next` */

@@ -1,9 +1,13 @@
 /* page.c: see page.h. txlayer.proto defines the packed bytes. */
 #include "page.h"
 
+#include <sys/param.h>
+
 #include "base/codec.h"
+#include "tablet/run.h"
 
 enum { NOT_FOUND, FOUND, UNREAD, MAPPED_HEAD_MAX = 16 };
+enum { RUN_TIMESTAMP_SCALE = 1000, RUN_KEYS_BYTES = 16 << 10 }; /* that are allocated at once */
 
 struct txn_value txn__value_of(const Strata__Txlayer__V1__Value *value)
 {
@@ -53,9 +57,11 @@ void txn__page_to_reply(const struct txn__page *page, bool packed,
         put_rows(page, reply);
         return;
     }
-    txn__page_pack(page, &out);
-    reply->count = page->count;
-    reply->packed_rows = ch_data_of(base_buf_keep(page->arena, &out));
+    if (!reply->run.len) {
+        txn__page_pack(page, &out);
+        reply->count = page->count;
+        reply->packed_rows = ch_data_of(base_buf_keep(page->arena, &out));
+    }
     pack_mapped(page->arena, reply);
 }
 
@@ -72,7 +78,33 @@ static void take_rows(const Strata__Txlayer__V1__ScanReply *reply, struct txn_pa
     }
 }
 
-static bool unpack(struct base_bytes rows, struct base_bytes mapped, struct txn_page *page)
+static bool unpack_run(struct base_bytes run, struct base_arena *arena, struct txn_page *page)
+{
+    uint8_t *key = base_arena_alloc(arena, 1);
+    size_t len = 0, room = 0; /* of the last key, and behind it */
+    for (size_t i = 0; i < page->count; i++) {
+        const uint8_t *last = key;
+        struct tab_run_row row;
+        if (!tab_run_take(&run, &row) || row.shared > len ||
+            row.shared + row.rest.len > TXN_KEY_MAX)
+            return false;
+        key += len;
+        len = row.shared + row.rest.len;
+        if (len > room) {
+            room = len + MIN(len * (page->count - i - 1), RUN_KEYS_BYTES);
+            key = base_arena_alloc(arena, room);
+        }
+        room -= len;
+        memcpy(key, last, row.shared);
+        memcpy(key + row.shared, row.rest.data, row.rest.len);
+        page->rows[i] = (struct txn_row){ { key, len },
+                                          row.value,
+                                          (uint64_t)row.timestamp_us / RUN_TIMESTAMP_SCALE };
+    }
+    return !run.len;
+}
+
+static bool unpack_rows(struct base_bytes rows, struct txn_page *page)
 {
     for (size_t i = 0; i < page->count; i++) {
         struct txn__page_row row;
@@ -80,6 +112,11 @@ static bool unpack(struct base_bytes rows, struct base_bytes mapped, struct txn_
             return false;
         page->rows[i] = (struct txn_row){ row.key, row.value, row.timestamp };
     }
+    return !rows.len;
+}
+
+static bool unpack_mapped(struct base_bytes mapped, struct txn_page *page)
+{
     for (uint8_t state = 0; page->mapped_count < page->count && base_take_u8(&mapped, &state);) {
         struct txn_value *value = &page->mapped[page->mapped_count++];
         value->found = state == FOUND;
@@ -88,7 +125,7 @@ static bool unpack(struct base_bytes rows, struct base_bytes mapped, struct txn_
             !base_take_lenbytes(&mapped, &value->value))
             return false;
     }
-    return !rows.len && !mapped.len;
+    return !mapped.len;
 }
 
 struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *reply, bool count_only,
@@ -103,14 +140,16 @@ struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *repl
         page->common = txn__value_of(reply->common);
     if (count_only)
         return BASE_STATUS_OK;
-    if (reply->count > reply->packed_rows.len)
+    if (reply->count > reply->packed_rows.len + reply->run.len)
         return base_status_make(BASE_INTERNAL, "the txserver's page lacks rows");
     bool maps = reply->n_mapped || reply->packed_mapped.len;
-    page->rows = BASE_NEW_ARRAY(arena, struct txn_row, page->count);
+    page->rows = base_arena_alloc(arena, page->count * sizeof(*page->rows));
     page->mapped = BASE_NEW_ARRAY(arena, struct txn_value, maps ? page->count : 0);
     if (reply->n_rows)
         take_rows(reply, page);
-    else if (!unpack(ch_bytes_of(reply->packed_rows), ch_bytes_of(reply->packed_mapped), page))
+    else if (!(reply->run.len ? unpack_run(ch_bytes_of(reply->run), arena, page)
+                              : unpack_rows(ch_bytes_of(reply->packed_rows), page)) ||
+             !unpack_mapped(ch_bytes_of(reply->packed_mapped), page))
         return base_status_make(BASE_INTERNAL, "the txserver's page is malformed");
     return BASE_STATUS_OK;
 }

@@ -8,7 +8,8 @@
 #include "txlayer/txlayer.h"
 
 struct txn_value txn__value_of(const Strata__Txlayer__V1__Value *value);
-/* With `packed`, the reply's `mapped` values are packed too. */
+/* With `packed`, the reply's `mapped` values are packed too. A reply that has a run keeps it in
+ * place of the page's rows. */
 void txn__page_to_reply(const struct txn__page *page, bool packed,
                         Strata__Txlayer__V1__ScanReply *reply);
 /* The page borrows the reply's bytes. INTERNAL: they are malformed. */

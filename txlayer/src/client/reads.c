@@ -293,8 +293,9 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->descending = scan->descending;
     request->keys_only = scan->keys_only || scan->count_only;
     request->count_only = scan->count_only;
+    request->no_timestamps = scan->no_timestamps;
     request->bulk = scan->bulk;
-    request->packed = true;
+    request->packed = request->takes_run = true;
     request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
     size_t step = ch_background_rows(scan->limit ? scan->limit : SIZE_MAX);
     if (scan->bulk && !scan->count_only && step < UINT32_MAX)

@@ -6,7 +6,6 @@
  *   Cell value: 00 for a delete; 01 and the value otherwise. */
 #include "request.h"
 #include "tables.h"
-#include "tablet/snapshot.h"
 
 enum { MARK_DELETE = 0, MARK_VALUE = 1, SCAN_ROWS_SPARE = 2 };
 enum { ROW_BYTES = 32 }; /* that a row takes in a reply beside its key and value, at most */
@@ -214,25 +213,48 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
     return base_status_wrap(status, "scan rows");
 }
 
+static const uint8_t LIVE = MARK_VALUE;
+
+static struct tab_snapshot_read live_read(const struct txn__tables *tables,
+                                          const struct txn__data_range *range)
+{
+    return (struct tab_snapshot_read){ .table = tables->data_name,
+                                       .before_us = cell_time_after(range->timestamp),
+                                       .start = range->from,
+                                       .end = range->to,
+                                       .rows_max = range->found_max,
+                                       .bytes = range->bytes_max,
+                                       .bulk = true,
+                                       .tombstones_from_us = INT64_MAX };
+}
+
+bool txn__data_run(struct txn__tables *tables, const struct txn__data_range *range, size_t prefix,
+                   bool keys_only, bool no_timestamps, ch_time deadline, struct base_arena *arena,
+                   struct tab_run *run)
+{
+    const struct tab_snapshot_read read = live_read(tables, range);
+    const struct tab_run_read wanted = { base_bytes(&LIVE, 1), (uint32_t)prefix,
+                                         keys_only ? UINT32_MAX : sizeof(LIVE), no_timestamps,
+                                         range->rows_max };
+    if (range->from.len > TXN__ROW_KEY_MAX || range->to.len > TXN__ROW_KEY_MAX ||
+        !tab_snapshot_run(tables->client, &read, &wanted, deadline, arena, run))
+        return false;
+    run->next = run->next.len ? run->next : range->to;
+    return run->next.len <= TXN__ROW_KEY_MAX;
+}
+
 struct base_status txn__data_count(struct txn__tables *tables, const struct txn__data_range *range,
                                    ch_time deadline, struct base_arena *arena, size_t *count,
                                    struct base_bytes *reached)
 {
-    static const uint8_t live = MARK_VALUE;
-    const struct tab_snapshot_read read = { .table = tables->data_name,
-                                            .before_us = cell_time_after(range->timestamp),
-                                            .start = range->from,
-                                            .end = range->to,
-                                            .rows_max = range->found_max,
-                                            .bulk = true,
-                                            .tombstones_from_us = INT64_MAX };
+    const struct tab_snapshot_read read = live_read(tables, range);
     struct tab_count counted;
     *count = 0;
     *reached = range->from;
     if (range->from.len > TXN__ROW_KEY_MAX || range->to.len > TXN__ROW_KEY_MAX)
         return BASE_STATUS_OK;
     BASE_TRY(base_status_wrap(
-        tab_snapshot_count(tables->client, &read, base_bytes(&live, 1), deadline, arena, &counted),
+        tab_snapshot_count(tables->client, &read, base_bytes(&LIVE, 1), deadline, arena, &counted),
         "count rows"));
     if (counted.cells > range->found_max || counted.next.len > TXN__ROW_KEY_MAX)
         return BASE_STATUS_OK;

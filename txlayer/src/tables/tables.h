@@ -18,6 +18,7 @@
 #include "chassis/env.h"
 #include "memory/entry.h"
 #include "memory/merge.h"
+#include "tablet/snapshot.h"
 #include "tablet/versions.h"
 
 enum {
@@ -91,6 +92,12 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
 struct base_status txn__data_count(struct txn__tables *tables, const struct txn__data_range *range,
                                    ch_time deadline, struct base_arena *arena, size_t *count,
                                    struct base_bytes *reached) CH_WAITS BASE_MUST_CHECK;
+/* Reads the rows that are no deletes in [from, run->next), a first part of an ascending range with
+ * at most `found_max` of them and `rows_max` others. The keys lack their first `prefix` bytes.
+ * False: only txn__data_scan can read from here. */
+bool txn__data_run(struct txn__tables *tables, const struct txn__data_range *range, size_t prefix,
+                   bool keys_only, bool no_timestamps, ch_time deadline, struct base_arena *arena,
+                   struct tab_run *run) CH_WAITS BASE_MUST_CHECK;
 /* The first database behind `after` that has rows, be they deletes; in `arena`. An empty name
  * stands for the beginning, and for the end. */
 struct base_status txn__data_next_database(struct txn__tables *tables, struct base_bytes after,

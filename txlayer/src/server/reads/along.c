@@ -57,11 +57,16 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
                                          .trim = asked->trim,
                                          .invert = asked->invert };
     size_t factor = request->bulk ? BULK_FACTOR : 1;
-    size_t count = MIN(page->count, asked->rows_max);
+    struct txn_page run = { 0 };
+    if (reply->run.len &&
+        base_status_drop(txn__page_of_reply(reply, false, arena, &run)) != BASE_OK)
+        return;
+    size_t count = MIN(run.count ? run.count : page->count, asked->rows_max);
     Strata__Txlayer__V1__GetOp *op = op_new(request, reply, count, arena);
     op->bytes_max = asked->bytes_max ? MIN(asked->bytes_max, factor * TXN__PAGE_BYTES) : 1;
     for (size_t i = 0; i < count && i < factor * MAPPED_ROWS_MAX; i++) {
-        struct base_bytes key = txn__mapped_key(&mapping, page->rows[i].key, arena);
+        struct base_bytes key =
+            txn__mapped_key(&mapping, run.count ? run.rows[i].key : page->rows[i].key, arena);
         if (!key.len || TXN__KEY_LEN(key) > TXN_KEY_MAX)
             break;
         add_key(op, key, arena);

@@ -1,4 +1,4 @@
-/* scan.c: makes one page of a scan: README.md, invariants R1 to R6 and D1 to D4.
+/* scan.c: makes one page of a scan: README.md, invariants R1 to R9 and D1 to D4.
  *
  * A page that is not cached (pages.h) is read in parts. Each part comes from the table, and is
  * merged with what the database's owners know of the same keys (owners.h, merge.h). Where earlier
@@ -22,7 +22,10 @@ enum {
     ABSENT_MAX = 1024, /* keys that a page may ask for in vain, before it prefers ranges */
     DEAD_UNIT = 16,    /* of lead->dead_share */
     DEAD_SHARE_MAX = 8 * DEAD_UNIT,
-    DEAD_MEMORY = 8 /* scans */
+    DEAD_MEMORY = 8, /* scans */
+    RUN_ROWS_MAX = 4 * TXN__PAGE_ROWS,
+    RUN_DEAD_MAX =
+        2 * TXN__KEY_ROWS, /* tombstones for each live row, from which on gaps are faster */
 };
 
 struct scan {
@@ -365,6 +368,69 @@ static CH_WAITS struct base_status fill_page(struct scan *scan)
     return BASE_STATUS_OK;
 }
 
+/* ---- a page that the table makes (R9) ---- */
+
+/* Whether the table is known to have all commits of the range, up to the scan's timestamp. */
+static CH_WAITS bool table_has_range(const struct scan *scan)
+{
+    uint64_t timestamp = scan->owners.timestamp;
+    struct txn__rows_cursor unapplied = { scan->lead->rows, false, scan->to, timestamp };
+    if (scan->owners.lane)
+        return txn__recent_none(scan->owners.lane, timestamp);
+    return !txn__rows_first(&unapplied, scan->from) ||
+           base_status_drop(
+               txn__apply_await(scan->lead, timestamp, false, ch_now(scan->lead->env))) == BASE_OK;
+}
+
+static bool begins_in_large_gaps(const struct scan *scan)
+{
+    struct txn__stretch stretch = { .from = scan->from, .to = scan->to, .keys.max = SPARE_ROWS };
+    return txn__gaps_find(scan->lead->gaps, txn__owners_floor(&scan->owners), scan->page.arena,
+                          &stretch) &&
+           stretch.credit >= stretch.keys.count * RUN_DEAD_MAX;
+}
+
+/* Puts the table's run into the reply, and moves the scan behind it. False: it has not. A run from
+ * among many tombstones is dropped, because only an ordinary page records them as gaps. */
+static CH_WAITS bool pass_run(struct scan *scan, Strata__Txlayer__V1__ScanReply *reply)
+{
+    const Strata__Txlayer__V1__ScanRequest *request = scan->owners.request;
+    const struct txn__page *page = &scan->page;
+    size_t rows =
+        request->limit && !request->mapping ? MIN(request->limit, RUN_ROWS_MAX) : page->row_max;
+    const struct txn__data_range range = { .from = scan->from,
+                                           .to = scan->to,
+                                           .timestamp = scan->owners.timestamp,
+                                           .rows_max = MIN(rows * RUN_DEAD_MAX, TXN__PAGE_LOOKS),
+                                           .found_max = rows,
+                                           .bytes_max = page->byte_max };
+    struct tab_run run;
+    if (!request->takes_run || !request->packed || !request->bulk || request->descending ||
+        request->count_only || scan->lead->closed || begins_in_large_gaps(scan) ||
+        !table_has_range(scan) ||
+        !txn__data_run(scan->lead->shard->tables, &range, page->prefix, page->keys_only,
+                       request->no_timestamps, scan->until, page->arena, &run) ||
+        run.skipped >= MAX(run.count, 1) * RUN_DEAD_MAX)
+        return false;
+    reply->run = ch_data_of(run.rows);
+    reply->count = run.count;
+    scan->from = run.next;
+    ch_sim_probe(scan->lead->env,
+                 scan->owners.lane ? "txlayer spread run passed on" : "txlayer run passed on");
+    return true;
+}
+
+static CH_WAITS struct base_status make_page(struct scan *scan,
+                                             Strata__Txlayer__V1__ScanReply *reply)
+{
+    take_time(scan);
+    bool passed = pass_run(scan, reply);
+    if (scan->lead->closed)
+        return txn__lead_gone(scan->lead);
+    take_time(scan);
+    return passed ? BASE_STATUS_OK : fill_page(scan);
+}
+
 struct base_status txn__read_scan(struct txn__lead *lead,
                                   const Strata__Txlayer__V1__ScanRequest *request, ch_time deadline,
                                   struct base_arena *arena, Strata__Txlayer__V1__ScanReply *reply)
@@ -397,9 +463,8 @@ struct base_status txn__read_scan(struct txn__lead *lead,
     scan.owners = (struct txn__owners){ lead, reading.lane, request, reading.timestamp, deadline };
     if (!base_failed(status) && request->timestamp)
         status = txn__history_check(lead, database, reading.timestamp, deadline);
-    take_time(&scan);
     if (!base_failed(status) && !nothing_left(&scan))
-        status = fill_page(&scan);
+        status = make_page(&scan, reply);
     if (base_failed(status))
         return status;
     reply->read_at = reading.timestamp;
