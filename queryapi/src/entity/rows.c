@@ -291,6 +291,21 @@ bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *pla
     return true;
 }
 
+bool qry_peek_number(struct base_bytes in, bool descending, struct qry_number *number)
+{
+    uint64_t flip = descending ? UINT64_MAX : 0;
+    uint8_t tag = in.len > sizeof(flip) ? in.data[0] ^ (uint8_t)flip : 0;
+    number->type = tag == TAG_INTEGER  ? QRY_INTEGER
+                   : tag == TAG_DOUBLE ? QRY_DOUBLE
+                                       : QRY_NO_NUMBER;
+    if (number->type == QRY_NO_NUMBER)
+        return qry_skip_value(&in, descending);
+    uint64_t plain = base_get_le64(in.data + 1) ^ flip;
+    in = base_bytes(&plain, sizeof(plain));
+    return tag == TAG_INTEGER ? base_take_ordered_i64(&in, &number->integer)
+                              : base_take_ordered_double(&in, &number->real);
+}
+
 static bool decode_text(struct base_bytes *in, struct base_arena *arena, qry_value *value)
 {
     ProtobufCBinaryData data;

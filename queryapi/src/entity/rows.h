@@ -58,6 +58,14 @@ void qry_put_flipped(struct base_buf *out, struct base_bytes plain);
 bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *plain) BASE_MUST_CHECK;
 /* The same without the copy. After a failure, `in` may begin anywhere. */
 bool qry_skip_value(struct base_bytes *in, bool descending) BASE_MUST_CHECK;
+struct qry_number {
+    enum { QRY_NO_NUMBER, QRY_INTEGER, QRY_DOUBLE } type;
+    int64_t integer;
+    double real;
+};
+/* Reads the value at the front of `in`, if it is a number. False: it is malformed. */
+bool qry_peek_number(struct base_bytes in, bool descending,
+                     struct qry_number *number) BASE_MUST_CHECK;
 /* A value from its ascending form, as projections return it: timestamps as integers, strings and
  * blobs told apart by UTF-8. */
 bool qry_value_decode(struct base_bytes plain, struct base_arena *arena,

@@ -121,20 +121,52 @@ static void find_orders(struct aggregating *a)
 
 /* ---- adding up ---- */
 
-static void add_value(struct total *total, struct base_bytes encoded, struct base_arena *arena)
+/* Adds the value that `encoded` begins with, if it is a number. False: it is malformed. */
+static bool add_value(struct total *total, struct base_bytes encoded, bool descending)
 {
-    qry_value *value;
-    if (!qry_value_decode(encoded, arena, &value))
-        return;
-    if (value->value_type_case == VALUE(INTEGER_VALUE)) {
-        total->whole += value->integer_value;
-    } else if (value->value_type_case == VALUE(DOUBLE_VALUE)) {
-        total->real += value->double_value;
+    struct qry_number number;
+    if (!qry_peek_number(encoded, descending, &number))
+        return false;
+    if (number.type == QRY_INTEGER) {
+        total->whole += number.integer;
+    } else if (number.type == QRY_DOUBLE) {
+        total->real += number.real;
         total->any_real = true;
-    } else {
-        return; /* only numbers count */
     }
-    total->numbers++;
+    total->numbers += number.type != QRY_NO_NUMBER;
+    return true;
+}
+
+/* Adds the value in the suffix of an index row. */
+static bool add_suffix(struct total *total, const struct qry_plan *plan, struct base_bytes suffix)
+{
+    const struct qry_component *components = plan->components;
+    if (total->order == plan->query->order_count)
+        return add_value(total, total->fixed, false);
+    if (components[total->order].fixed)
+        return add_value(total, components[total->order].value, false);
+    for (size_t i = 0; i < total->order; i++)
+        if (!components[i].fixed && !qry_skip_value(&suffix, components[i].stored_descending))
+            return false;
+    return add_value(total, suffix, components[total->order].stored_descending);
+}
+
+/* Takes the results that follow the last one straight from its page, without making their ranks. */
+static struct base_status add_plain_rows(struct aggregating *a, int64_t most)
+{
+    if (a->query.conjunction_count != 1 || a->query.distinct || a->query.trailing_count > 0)
+        return BASE_STATUS_OK;
+    struct qry_walk *walk = &a->results.parts->walk;
+    const struct txn_row *rows;
+    size_t count = qry_walk_take_plain(walk, (size_t)(most - a->found), &rows);
+    size_t prefix = walk->plan->scans->prefix.len;
+    a->found += (int64_t)count;
+    for (struct total *total = a->totals; total < a->totals + a->count; total++)
+        for (size_t i = 0; total->property.len > 0 && i < count; i++)
+            if (!add_suffix(total, walk->plan,
+                            base_bytes(rows[i].key.data + prefix, rows[i].key.len - prefix)))
+                return QRY_DAMAGED;
+    return BASE_STATUS_OK;
 }
 
 static struct base_status add_result(struct aggregating *a, struct base_bytes rank,
@@ -148,9 +180,9 @@ static struct base_status add_result(struct aggregating *a, struct base_bytes ra
         if (total->property.len == 0)
             continue;
         if (total->order == a->query.order_count)
-            add_value(total, total->fixed, arena);
+            add_value(total, total->fixed, false);
         else if (!qry_results_have_several(&a->results, total->order)) /* an array is no number */
-            add_value(total, values[total->order], arena);
+            add_value(total, values[total->order], false);
     }
     return BASE_STATUS_OK;
 }
@@ -207,7 +239,9 @@ static CH_WAITS struct base_status walk(struct aggregating *a, int64_t most)
         a->found++;
         if (a->adds)
             status = add_result(a, rank, &arena);
-        if (a->found % ROWS_AN_ARENA == 0)
+        if (!base_failed(status))
+            status = add_plain_rows(a, most);
+        if (passed % ROWS_AN_ARENA == 0)
             base_arena_reset(&arena);
     }
     base_arena_free(&arena);

@@ -18,6 +18,7 @@
 enum {
     PAGE_MIN = 32,
     PAGE_MAX = 4000,
+    PLAIN_PAGE_FACTOR = 4,
     COUNT_PAGE_FIRST = 1000,
     JOIN_PAGE_MAX = 1000,
     JOIN_ROWS_MAX = 4000, /* that all streams of a join hold, unless these are very many */
@@ -167,6 +168,9 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
                                      (walk->is_long && stream->fetched >= walk->page),
                              .limit = stream->page,
                              .group = group_of(walk, stream) };
+    scan.no_timestamps = walk->takes_plain;
+    if (scan.bulk && walk->takes_plain && !walk->maker.self && !stream->ties.plan)
+        scan.limit *= PLAIN_PAGE_FACTOR;
     scan.start = join(arena, stream->prefix, plan->lower, false);
     scan.end = plan->unbounded ? qry_prefix_end(arena, stream->prefix)
                                : join(arena, stream->prefix, plan->upper, false);
@@ -455,6 +459,26 @@ struct base_status qry_walk_next(struct qry_walk *walk, struct base_bytes *suffi
         *suffix = base_buf_bytes(&walk->at.suffix);
         return status;
     }
+}
+
+size_t qry_walk_take_plain(struct qry_walk *walk, size_t most, const struct txn_row **rows)
+{
+    const struct qry_plan *plan = walk->plan;
+    struct qry_stream *stream = walk->streams;
+    size_t count = 0;
+    walk->takes_plain = plan->scan_count == 1 && !plan->checked && plan->query->kind.len > 0;
+    most = walk->takes_plain ? MIN(most, stream->count - stream->at - 1) : 0;
+    *rows = &stream->rows[stream->at + 1];
+    while (count < most && (*rows)[count].value.len == 0)
+        count++;
+    if (count == 0)
+        return 0;
+    stream->at += count;
+    stream->stood += count;
+    stream->stood_at += count;
+    walk->rows += count;
+    move_to(walk, suffix_of(stream, &stream->rows[stream->at]), true);
+    return count;
 }
 
 struct base_bytes qry_walk_row_value(const struct qry_walk *walk)

@@ -24,6 +24,7 @@ struct qry_walk {
     ch_time until; /* when the walk pauses, if it has come anywhere; 0: never */
     bool paused;
     bool is_long;       /* the caller takes very many results, so pages are read ahead */
+    bool takes_plain;   /* by qry_walk_take_plain, so rows cost little, and bulk pages are larger */
     size_t steps, rows; /* rows: at which all streams have stood */
     size_t page;        /* rows to ask for at first */
     const struct txn_mapping *mapping; /* for the first page of a plan with one scan; or NULL */
@@ -51,6 +52,10 @@ bool qry_walk_is_countable(const struct qry_walk *walk);
 /* For such a walk, in place of all qry_walk_next: counts up to `most` results into walk->rows. It
  * may pause, but it has no place then. */
 struct base_status qry_walk_count(struct qry_walk *walk, size_t most) CH_WAITS BASE_MUST_CHECK;
+/* Follows a qry_walk_next that has found a row. Moves over up to `most` further rows of the page,
+ * as long as each is a result whose entity has only one value for each order. Returns their number.
+ * *rows is valid until the next call, and has the keys with the prefix of the plan's only scan. */
+size_t qry_walk_take_plain(struct qry_walk *walk, size_t most, const struct txn_row **rows);
 /* The value of the row at which the walk stands, until the next call. */
 struct base_bytes qry_walk_row_value(const struct qry_walk *walk);
 /* Goes on beyond a place that lies ahead. */

@@ -186,6 +186,39 @@ BED_TEST(batches_of_a_long_walk)
     cr_assert_eq(t->store.bulk_rows, TASKS - QRY_BATCH_RESULTS);
 }
 
+/* A sum takes most rows straight from their pages. It must still leave out arrays, count them once,
+ * and keep to its offset and limit in both directions. */
+BED_TEST(sums_among_arrays)
+{
+    enum { ENTITIES = 200, ARRAY_EVERY = 17 };
+    for (int i = 1; i <= ENTITIES; i++)
+        bed_call(t, COMMIT,
+                 "{'mode':'NON_TRANSACTIONAL','mutations':[{'insert':{'key':{'path':[{'kind':'S',"
+                 "'id':'%d'}]},'properties':{'n':%s}}}]}",
+                 i,
+                 i % ARRAY_EVERY ? base_arena_printf(&t->arena, "{'integerValue':%d}", 2 * i)
+                                 : base_arena_printf(&t->arena,
+                                                     "{'arrayValue':{'values':[{'integerValue':%d},"
+                                                     "{'integerValue':%d}]}}",
+                                                     2 * i, 2 * i + 1));
+    for (int round = 0; round < 40; round++) {
+        int offset = round * 3, limit = 1 + round * 37 % ENTITIES, count = 0, sum = 0;
+        for (; count < limit && offset + count < ENTITIES; count++) {
+            int i = round % 2 ? ENTITIES - offset - count : 1 + offset + count;
+            sum += i % ARRAY_EVERY ? 2 * i : 0;
+        }
+        qry_aggregate_reply *reply = bed_call(
+            t, AGGREGATE,
+            "{'aggregationQuery':{'aggregations':[{'count':{}},{'sum':{'property':{'name':'n'}}}],"
+            "'nestedQuery':{'kind':[{'name':'S'}],'offset':%d,'limit':%d,"
+            "'order':[{'property':{'name':'n'},'direction':'%s'}]}}}",
+            offset, limit, round % 2 ? "DESCENDING" : "ASCENDING");
+        const Google__Datastore__V1__AggregationResult *got = reply->batch->aggregation_results[0];
+        cr_assert_eq(got->aggregate_properties[0]->value->integer_value, count);
+        cr_assert_eq(got->aggregate_properties[1]->value->integer_value, sum);
+    }
+}
+
 /* Counts the entities whose properties p0, p1 … are all 1. Returns the largest page that the join
  * of so many scans has asked for. */
 static CH_WAITS size_t page_of_join(struct bed *t, int scans, int entities)
