@@ -64,14 +64,14 @@ async function oddData() {
     assert.strictEqual(await page.getByLabel('Namespace').inputValue(), 'gone');
   });
   const asked = [];
-  await check('kinds wait for the list of namespaces, which says when it is cut short', () => withReplies('RunQuery', ({ batch }, request) => {
+  await check('kinds wait for the list of namespaces, which offers more when it is cut short', () => withReplies('RunQuery', ({ batch }, request) => {
     if (request.includes('__kind__')) asked.push(JSON.parse(request).partitionId.namespaceId);
     if (request.includes('__namespace__')) Object.assign(batch, { entityResults: batch.entityResults.slice(1), moreResults: 'NOT_FINISHED' });
   }, async tab => {
     await visit(tab, '/data?database=odd/');
     await button('T/a', tab).waitFor();
     assert.deepStrictEqual([...new Set(asked)], ['tenant']);
-    await tab.getByText('only the first namespaces').waitFor();
+    assert(await button('Next namespaces', tab).isEnabled());
   }));
 }
 

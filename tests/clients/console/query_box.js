@@ -206,6 +206,27 @@ async function values() {
   });
 }
 
+async function tenants() {
+  const name = i => `n${String(i).padStart(3, '0')}`, upsert = (namespaceId, kind) => ({ upsert: { key: { partitionId: { namespaceId }, path: [{ kind, id: 1 }] } } });
+  const menu = page.getByLabel('Namespace', { exact: true }), offered = value => menu.locator(`[value=${value}]`).waitFor({ state: 'attached' });
+  await commit('tenants', [...series(0, 1, 230).map(i => upsert(name(i), 'z')), ...series(0, 1, 105).map(i => upsert('n229', name(i)))]);
+  await at('/data?database=tenants/', 'any of many namespaces and kinds is found, by pages or by a prefix', async () => {
+    await button('Next namespaces').click();
+    await offered('n100');
+    await page.getByLabel('Find namespaces').fill('n22');
+    await offered('n229');
+    assert.strictEqual(await menu.locator('option').count(), 11); // with the chosen one
+    assert(await button('Next namespaces').isDisabled());
+    await menu.selectOption('n229');
+    await button('Next kinds').click();
+    await panel('Kinds').getByText('n104').click();
+    await page.getByLabel('Find kinds').fill("o'");
+    await shows('Kinds', 'No kinds begin with');
+    await shows('Results', 'n104/1');
+    await audit();
+  });
+}
+
 script(async () => {
   for (const from of [1, 1 + COUNT / 2]) await commit('box', series(from, 1, COUNT / 2).map(id =>
     ({ upsert: { key: keyOf(KIND, id), properties: { even: { booleanValue: id % 2 === 0 }, [PROPERTY]: integer(id) } } })));
@@ -214,5 +235,6 @@ script(async () => {
   await plans();
   await downloads();
   await values();
+  await tenants();
   await close();
 });

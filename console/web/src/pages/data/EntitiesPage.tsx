@@ -2,8 +2,7 @@
 import { Button, Group, NativeSelect } from '@mantine/core';
 import { Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import { useAsk } from '@/api/client';
-import { type Batch, type Database, type Found, gql, type Key, RunQuery } from '@/api/datastore';
+import type { Database, Found, Key } from '@/api/datastore';
 import { distinct } from '@/format';
 import { Answer, Caveat, Empty } from '@/parts/Answer';
 import { Panel } from '@/parts/Page';
@@ -11,9 +10,8 @@ import { READ_ONLY, useParameters } from '@/paths';
 import { DataPage } from './DataPage';
 import { EntityDrawer, type Opened } from './EntityDrawer';
 import { KindChips } from './KindChips';
+import { namesOf, useNames } from './Names';
 import { QueryBox } from './QueryBox';
-
-const namesOf = (batch?: Batch) => batch?.entityResults?.map(({ entity }) => entity.key?.path[0].name ?? '') ?? [];
 
 /** The drawer is outside of all that depends on the cluster's answers, so no answer takes away what was typed. */
 export function EntitiesPage() {
@@ -48,15 +46,17 @@ type KindsProps = {
 
 function Kinds({ database, create, onOpen }: KindsProps) {
   const [parameters, set] = useParameters();
-  const namespaces = useAsk(RunQuery, { ...database, ...gql('SELECT __key__ FROM __namespace__') }, 0);
-  const listed = namesOf(namespaces.data?.batch);
+  const namespaces = useNames(database, '__namespace__');
+  const listed = namesOf(namespaces.first.data?.batch);
   const namespaceId = parameters.namespace ?? listed[0] ?? '';
-  const spaces = distinct([...listed, namespaceId]); // a link may name one that is not listed
+  const namespaced = [...listed, namespaceId].some(Boolean);
+  const spaces = distinct([...namespaces.names, namespaceId]); // a link may name one that is not listed
   const partition = { ...database, partitionId: { namespaceId } };
-  const list = useAsk(RunQuery, namespaces.data ? { ...partition, ...gql('SELECT __key__ FROM __kind__') } : null, 0);
-  const kinds = namesOf(list.data?.batch).filter(name => !name.startsWith('__'));
-  const kind = kinds.find(name => name === parameters.kind) ?? kinds.at(0);
-  const choice = spaces.some(Boolean) && (
+  const kinds = useNames(namespaces.first.data ? partition : null, '__kind__');
+  const list = kinds.first;
+  const known = namesOf(list.data?.batch);
+  const kind = parameters.kind && (kinds.finder || known.includes(parameters.kind)) ? parameters.kind : known.at(0);
+  const choice = namespaced && (
     <NativeSelect
       aria-label="Namespace"
       value={namespaceId}
@@ -70,22 +70,23 @@ function Kinds({ database, create, onOpen }: KindsProps) {
         title="Kinds"
         tools={
           <Group gap="xs">
+            {namespaces.finder}
             {choice}
             {list.data && create({ ...database, namespaceId }, kind)}
           </Group>
         }
       >
-        {namespaces.data?.batch.moreResults === 'NOT_FINISHED' && (
-          <Caveat text="The menu has only the first namespaces. For another, put namespace=NAME into this page's address." />
-        )}
-        <Answer to={namespaces.data ? list : namespaces} height={28}>
+        <Caveat text={namespaces.problem} />
+        {kinds.finder}
+        <Caveat text={kinds.problem} />
+        <Answer to={namespaces.first.data ? list : namespaces.first} height={28}>
           {() =>
             kind ? (
               <KindChips
                 partition={partition}
-                kinds={kinds}
+                kinds={kinds.names}
                 chosen={kind}
-                namespaced={spaces.some(Boolean)}
+                namespaced={namespaced}
                 onChoose={name => set({ kind: name })}
               />
             ) : (

@@ -5,9 +5,9 @@ import { call, useAsk } from '@/api/client';
 import { gql, gqlName, type Partition, type Properties, RunAggregation, RunQuery } from '@/api/datastore';
 import { bytes, count } from '@/format';
 import { Clock } from '@/parts/Figure';
+import { keyOf } from './Names';
 
 const COUNT_MAX = 100_000;
-const COUNTED_KINDS_MAX = 100; // a later kind is counted when it is chosen
 
 // One count runs at a time, so that the page's other questions do not wait behind them.
 let lastCount: Promise<unknown> = Promise.resolve();
@@ -20,6 +20,7 @@ async function countOf(partition: Partition, kind: string) {
 
 type Props = {
   partition: Partition;
+  /** One page of them, in order. */
   kinds: string[];
   chosen: string;
   /** The database has namespaces. Only then does each have statistics of its own. */
@@ -28,14 +29,15 @@ type Props = {
 };
 
 export function KindChips({ partition, kinds, chosen, namespaced, onChoose }: Props) {
-  const query = gql(`SELECT * FROM ${namespaced ? '__Stat_Ns_Kind__' : '__Stat_Kind__'}`);
+  const table = namespaced ? '__Stat_Ns_Kind__' : '__Stat_Kind__';
+  const query = gql(`SELECT * FROM ${table} WHERE __key__ >= ${keyOf(table, kinds[0] ?? chosen)}`);
   const found = useAsk(RunQuery, { ...partition, ...query }, 0).data?.batch.entityResults ?? [];
   const statistics = new Map(found.map(({ entity }) => [entity.key?.path[0].name, entity.properties]));
   const taken = found[0]?.entity.properties?.timestamp?.timestampValue;
   return (
     <>
       <Group gap="xs" mah={150} p={3} className="scrolls" data-plain="data">
-        {kinds.map((name, i) => (
+        {kinds.map(name => (
           <Chip
             key={name}
             type="radio"
@@ -45,12 +47,7 @@ export function KindChips({ partition, kinds, chosen, namespaced, onChoose }: Pr
             onChange={() => onChoose(name)}
           >
             <span className="verbatim">{name}</span>
-            <Size
-              partition={partition}
-              kind={name}
-              counts={i < COUNTED_KINDS_MAX || name === chosen}
-              statistic={statistics.get(name)}
-            />
+            <Size partition={partition} kind={name} statistic={statistics.get(name)} />
           </Chip>
         ))}
       </Group>
@@ -68,18 +65,8 @@ export function KindChips({ partition, kinds, chosen, namespaced, onChoose }: Pr
   );
 }
 
-function Size({
-  partition,
-  kind,
-  counts,
-  statistic,
-}: {
-  partition: Partition;
-  kind: string;
-  counts: boolean;
-  statistic?: Properties;
-}) {
-  const { data: n } = useSWR(counts ? ['count', partition, kind] : null, () => countOf(partition, kind), {
+function Size({ partition, kind, statistic }: { partition: Partition; kind: string; statistic?: Properties }) {
+  const { data: n } = useSWR(['count', partition, kind], () => countOf(partition, kind), {
     revalidateOnFocus: false,
     shouldRetryOnError: false,
     dedupingInterval: 0,
