@@ -102,6 +102,7 @@ static CH_WAITS struct base_status read_rows(struct qry_kind_walk *walk, struct 
                                   .spans = spans,
                                   .span_count = walk->kind_count,
                                   .values = !walk->kind_count && !walk->keys_only,
+                                  .end = walk->end,
                                   .yield = walk->yield };
     size_t limit = walk->fitting ? MIN(walk->limit, walk->fitting) : walk->limit;
     base_buf_set(&scan.at, walk->from);

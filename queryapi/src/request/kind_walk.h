@@ -20,6 +20,7 @@ struct qry_kind_walk {
     uint64_t timestamp;     /* 0: each page's present */
     size_t limit;           /* of a page's entities; it may change between pages */
     struct base_bytes from; /* scanned rows before this one are left out */
+    struct base_bytes end;  /* empty, or the row from which on all are left out */
     /* What earlier pages have shown; zero at first. Only the cost depends on it. */
     struct qry_yield yield;
     size_t fitting;      /* entities that fit a page */

@@ -143,7 +143,8 @@ static CH_WAITS struct base_status read_more(struct qry_skip_scan *s, struct qry
     bool exact = span_end.len > 0 || s->span_count == 0;
     size_t wanted = limit - page->count;
     struct txn_scan scan = { .start = base_bytes_dup(d.arena, base_buf_bytes(&s->at)),
-                             .end = span_end.len ? span_end : end,
+                             .end =
+                                 span_end.len && base_bytes_cmp(span_end, end) < 0 ? span_end : end,
                              .keys_only = !s->values,
                              .bulk = exact || s->yield.rows > 0,
                              .limit = exact ? wanted : qry_yield_limit(s->yield, wanted) };
@@ -167,6 +168,8 @@ struct base_status qry_skip_scan_page(struct qry_skip_scan *s, struct qry_databa
                                       uint64_t timestamp, size_t limit, struct txn_page *page)
 {
     struct base_bytes end = bound(s, d.arena);
+    if (s->end.len && base_bytes_cmp(s->end, end) < 0)
+        end = s->end;
     ch_time until = ch_in(d.env, PAGE_MS * CH_MS);
     size_t bytes_max = d.arena->bytes + PAGE_BYTES;
     limit = ch_background_rows(limit);

@@ -33,6 +33,7 @@ struct qry_skip_scan {
     bool values;                         /* only for all rows */
     struct base_buf at; /* earlier rows are left out. The owner may set it, and frees it. */
     struct qry_yield yield;
+    struct base_bytes end; /* empty, or the row from which on all are left out */
 };
 /* Reads up to `limit` rows at `timestamp` (0: now), and moves scan->at behind them. The page may be
  * empty. Its common row is the definitions' version, and its `next` is always set. After a failure,
