@@ -1,4 +1,5 @@
-/* count.h: counts entities beside long work, whose progress needs a total. Private to cli. */
+/* count.h: counts entities beside long work, whose progress needs a total. Where that would take
+ * many queries, the total is an estimate from the statistics. Private to cli. */
 #ifndef CLI_COUNT_H
 #define CLI_COUNT_H
 

@@ -12,7 +12,7 @@
     &strata__queryapi__v1__ad_hoc__service.methods[STRATA__QUERYAPI__V1__AD_HOC__##NAME]
 #define QUERY_METHOD(db, NAME) ((db)->ad_hoc ? AD_HOC(NAME) : CLI_DATASTORE(NAME))
 
-enum { PATIENCE_S = 60, WORDS_MAX = 1000, NAMESPACES_MAX = 10000 };
+enum { PATIENCE_S = 60, WORDS_MAX = 1000 };
 
 const struct cli_flag cli_db_flags[] = {
     { "--project", CLI_TEXT, "ID",
@@ -90,16 +90,24 @@ int cli_db_close(struct cli_db *db, struct base_status status)
     return base_failed(status) ? cli_fail(db->cli, status) : CLI_OK;
 }
 
+struct base_status cli_db_call_into(void *self, const struct ch_method *method, const void *request,
+                                    struct base_arena *arena, void *reply)
+{
+    struct cli_db *db = self;
+    struct ch_call_options options = { .deadline = ch_in(db->cli->env, db->patience) };
+
+    return console_plainly(ch_client_call(db->client, method, request, &options, arena, reply));
+}
+
 struct base_status cli_db_call(struct cli_db *db, const struct ch_method *method,
                                const void *request, void *reply)
 {
-    struct ch_call_options options = { .deadline = ch_in(db->cli->env, db->patience) };
     struct base_arena page = { 0 };
-    struct base_status status = ch_client_call(db->client, method, request, &options, &page, reply);
+    struct base_status status = cli_db_call_into(db, method, request, &page, reply);
 
     base_arena_free(&db->page);
     db->page = page;
-    return console_plainly(status);
+    return status;
 }
 
 bool cli_db_retries(struct cli_db *db, struct qry_run *run, struct base_status *status,
@@ -190,35 +198,6 @@ void cli_db_snapshot_keep(struct cli_db *db, const qry_batch *batch, DS_PB(ReadO
         GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_READ_TIME;
     (*snapshot)->read_time =
         (Google__Protobuf__Timestamp *)ch_proto_copy(&batch->read_time->base, arena);
-}
-
-struct base_status cli_db_namespaces(struct cli_db *db, DS_PB(ReadOptions) * *snapshot,
-                                     const char ***names, size_t *count)
-{
-    DS_PB(RunQueryRequest) request = cli_db_gql(db, "SELECT * FROM __namespace__");
-    const qry_batch *batch;
-
-    request.partition_id->namespace_id = ch_data_str("");
-    *names = NULL;
-    *count = 0;
-    for (bool more = true; more;) {
-        BASE_TRY(cli_db_next(db, &request, &batch, &more));
-        cli_db_snapshot_keep(db, batch, &request.read_options);
-        if (*count + batch->n_entity_results > NAMESPACES_MAX)
-            return base_status_make(
-                BASE_RESOURCE_EXHAUSTED,
-                "there are more than %d namespaces; choose one with --namespace", NAMESPACES_MAX);
-        for (size_t i = 0; i < batch->n_entity_results; i++) {
-            const qry_path_element *last = batch->entity_results[i]->entity->key->path[0];
-
-            BASE_GROW(&db->cli->arena, *names, *count);
-            (*names)[(*count)++] =
-                last->id_type_case == ELEMENT(NAME) ? cli_str(db->cli, last->name) : "";
-        }
-    }
-    if (snapshot)
-        *snapshot = request.read_options;
-    return BASE_STATUS_OK;
 }
 
 bool cli_gql_aggregates(const char *text)

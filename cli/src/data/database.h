@@ -44,6 +44,9 @@ int cli_db_close(struct cli_db *db, struct base_status status) CH_WAITS;
 /* The reply lives until the next call returns, so that call's request may point into it. */
 struct base_status cli_db_call(struct cli_db *db, const struct ch_method *method,
                                const void *request, void *reply) CH_WAITS BASE_MUST_CHECK;
+/* The same with the reply in `arena`. `self` is the database, so this fits struct cli_source. */
+struct base_status cli_db_call_into(void *self, const struct ch_method *method, const void *request,
+                                    struct base_arena *arena, void *reply) CH_WAITS BASE_MUST_CHECK;
 /* As qry_run_retries, for a call of long work. It also looks for a queryserver that is healthy. */
 bool cli_db_retries(struct cli_db *db, struct qry_run *run, struct base_status *status,
                     bool repeatable) CH_WAITS;
@@ -58,10 +61,6 @@ DS_PB(RunQueryRequest) cli_db_gql(struct cli_db *db, const char *text);
  * call again. */
 struct base_status cli_db_next(struct cli_db *db, DS_PB(RunQueryRequest) * request,
                                const qry_batch **batch, bool *more) CH_WAITS BASE_MUST_CHECK;
-/* The names of all namespaces, in the command's arena. *snapshot gets the options that read at the
- * same time; `snapshot` may be NULL. */
-struct base_status cli_db_namespaces(struct cli_db *db, DS_PB(ReadOptions) * *snapshot,
-                                     const char ***names, size_t *count) CH_WAITS BASE_MUST_CHECK;
 /* Sets *snapshot, unless it is set, to the options that read at the time of `batch`. */
 void cli_db_snapshot_keep(struct cli_db *db, const qry_batch *batch,
                           DS_PB(ReadOptions) * *snapshot);

@@ -4,12 +4,10 @@
 
 #include "common/missing.h"
 #include "common/origin.h"
+#include "common/walk.h"
 #include "count.h"
 #include "csv.h"
-#include "strata/queryapi/v1/results.pb-c.h"
 #include "transfer.h"
-
-typedef Strata__Queryapi__V1__EncodedResults encoded_results;
 
 enum { STATE_S = 5, ENTITIES_A_TURN = 128 };
 
@@ -18,13 +16,10 @@ struct exporting {
     /* NULL for a managed export */
     struct base_status (*put)(struct exporting *e, const qry_entity *entity) CH_WAITS_SLOT;
     struct qry_exporter exporter;
-    DS_PB(ReadOptions) * snapshot;
-    DS_PB(RunQueryRequest) * request; /* under way */
-    struct ch_method run_query;       /* whose reply is encoded_results */
-    struct base_buf cursor;           /* of the request */
-    struct base_arena scratch;        /* of one entity */
-    const char **spaces;              /* the namespaces to export */
-    size_t space_count;
+    struct cli_source source;
+    struct cli_walk walk;      /* of the part that is being read */
+    bool skipped;              /* the database is exported as if it were empty */
+    struct base_arena scratch; /* of one entity */
     struct cli_count count;
     struct cli_columns columns; /* of a table, after the key */
     bool needs_types;           /* it needs the column CLI_TYPES_COLUMN */
@@ -35,93 +30,79 @@ struct exporting {
 
 /* ---- reading ---- */
 
-/* The entities stay encoded, so that the next request need not wait for their decoding. */
-static CH_WAITS struct base_status page_ask(struct exporting *e, struct qry_page *page)
+static CH_WAITS struct base_status source_call(void *self, const struct ch_method *method,
+                                               const void *request, struct base_arena *arena,
+                                               void *reply)
 {
-    struct cli_db *db = &e->t.db;
-    encoded_results *reply;
-
-    BASE_TRY(cli_db_call(db, &e->run_query, e->request, &reply));
-    if (!reply->batch)
-        return base_status_make(BASE_INTERNAL, "the answer has no results");
-    base_arena_free(&page->arena);
-    page->arena = db->page;
-    db->page = (struct base_arena){ 0 };
-    page->items = reply->batch;
-    page->last = reply->batch->more_results != MORE(NOT_FINISHED);
-    base_buf_set(&e->cursor, ch_bytes_of(reply->batch->end_cursor));
-    e->request->query->start_cursor = ch_data_of(base_buf_bytes(&e->cursor));
-    return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status page_read(void *self, struct qry_page *page)
-{
-    struct exporting *e = self;
+    struct cli_transfer *t = self;
     struct base_status status;
 
     do
-        status = page_ask(e, page);
-    while (e->t.run.kind && cli_db_retries(&e->t.db, &e->t.run, &status, true));
+        status = cli_db_call_into(&t->db, method, request, arena, reply);
+    while (t->run.kind && cli_db_retries(&t->db, &t->run, &status, true));
     return status;
+}
+
+/* The entities stay encoded, so that the next request need not wait for their decoding. */
+static CH_WAITS struct base_status page_read(void *self, struct qry_page *page)
+{
+    struct exporting *e = self;
+
+    page->items = BASE_NEW(&page->arena, struct cli_walk_page);
+    BASE_TRY(cli_walk_next(&e->walk, 0, &page->arena, page->items));
+    page->last = e->walk.ended;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status page_put(void *self, struct qry_page *page)
 {
     struct exporting *e = self;
     struct qry_run *run = &e->t.run;
-    const Strata__Queryapi__V1__EncodedResults__Batch *batch = page->items;
+    const struct cli_walk_page *batch = page->items;
 
-    for (size_t i = 0; i < batch->n_entity_results; i++) {
-        ProtobufCMessage *message;
+    for (size_t i = 0; i < batch->count; i++) {
+        qry_entity *entity;
 
         if (i % ENTITIES_A_TURN == 0)
             ch_yield(); /* for the call that fetches the next page */
         base_arena_reset(&e->scratch);
-        BASE_TRY(ch_proto_decode(&google__datastore__v1__entity__descriptor,
-                                 ch_bytes_of(batch->entity_results[i]->entity), &e->scratch,
-                                 &message));
-        const qry_entity *entity = (qry_entity *)message;
-
+        BASE_TRY(cli_walk_entity(batch->entities[i], &e->scratch, &entity));
         BASE_TRY(e->put ? e->put(e, entity)
                         : qry_exporter_put(&e->exporter, entity, BASE_BYTES_EMPTY));
     }
     if (e->put) {
-        run->done += batch->n_entity_results;
+        run->done += batch->count;
         run->bytes = e->file.offset + e->file.buffer.len;
     }
-    run->total = (uint64_t)e->count.total;
+    run->total = (uint64_t)e->count.total < run->done ? 0 : (uint64_t)e->count.total;
     e->t.entities = run->done;
     if (!e->t.quiet)
         cli_progress_update(&e->t.progress, (double)run->done, (double)run->total, NULL);
     return BASE_STATUS_OK;
 }
 
-/* At most one namespace is selected, so each part has all of `spaces`. */
+/* At most one namespace is selected, and it is that of the count. */
 static CH_WAITS struct base_status part_read(void *self, const struct base_bytes *name_space,
                                              const struct base_bytes *kind)
 {
     struct exporting *e = self;
-    struct base_status status = BASE_STATUS_OK;
+    struct base_arena *arena = &e->t.run.arena;
 
-    e->run_query = *CLI_DATASTORE(RUN_QUERY);
-    e->run_query.reply = &strata__queryapi__v1__encoded_results__descriptor;
-    for (size_t i = 0; i < e->space_count && !base_failed(status); i++) {
-        DS_PB(RunQueryRequest) request = cli_db_request(&e->t.db, e->spaces[i]);
-        DS_PB(Query) query = GOOGLE__DATASTORE__V1__QUERY__INIT;
-        DS_PB(KindExpression) of = GOOGLE__DATASTORE__V1__KIND_EXPRESSION__INIT, *kinds = &of;
+    if (e->skipped)
+        return BASE_STATUS_OK;
+    e->walk = (struct cli_walk){ &e->source, kind ? *kind : BASE_BYTES_EMPTY };
+    if (e->count.name_space) {
+        struct base_bytes space = base_bytes_str(e->count.name_space);
 
-        of.name = ch_data_of(kind ? *kind : BASE_BYTES_EMPTY);
-        query.kind = &kinds;
-        query.n_kind = kind ? 1 : 0;
-        request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
-        request.query = &query;
-        request.read_options = e->snapshot;
-        e->request = &request;
-        status = qry_run_pages(&e->t.run, (struct qry_stage){ page_read, e },
-                               (struct qry_stage){ page_put, e }, QRY_READ_AHEAD);
-        e->request = NULL;
+        qry_names_add(arena, &e->source.spaces, space);
+        e->source.listed = true;
+        cli_walk_seek(&e->walk, cli_position_before(arena, space),
+                      cli_position_behind(arena, space));
     }
-    base_buf_free(&e->cursor);
+    struct base_status status = qry_run_pages(&e->t.run, (struct qry_stage){ page_read, e },
+                                              (struct qry_stage){ page_put, e }, QRY_READ_AHEAD);
+
+    cli_walk_free(&e->walk);
     base_arena_free(&e->scratch);
     return status;
 }
@@ -138,18 +119,16 @@ static CH_WAITS struct base_status read_all(struct exporting *e, const char *wha
 /* ---- the snapshot ---- */
 
 /* The first reply gives the snapshot its time. */
-static CH_WAITS struct base_status find_spaces(struct exporting *e)
+static CH_WAITS struct base_status source_open(struct exporting *e)
 {
     DS_PB(RunQueryRequest) any = cli_db_gql(&e->t.db, "SELECT __key__ LIMIT 1");
     const qry_batch *batch;
     bool more;
 
-    if (!e->count.name_space)
-        return cli_db_namespaces(&e->t.db, &e->snapshot, &e->spaces, &e->space_count);
-    e->spaces = &e->t.db.name_space;
-    e->space_count = 1;
+    e->source = (struct cli_source){ source_call, &e->t, e->t.db.project, e->t.db.database,
+                                     &e->t.run.arena };
     BASE_TRY(cli_db_next(&e->t.db, &any, &batch, &more));
-    cli_db_snapshot_keep(&e->t.db, batch, &e->snapshot);
+    cli_db_snapshot_keep(&e->t.db, batch, &e->source.snapshot);
     return BASE_STATUS_OK;
 }
 
@@ -159,15 +138,15 @@ static CH_WAITS struct base_status snapshot_find(struct exporting *e, struct qry
 {
     struct qry_run *run = &e->t.run;
 
-    BASE_TRY(find_spaces(e));
-    if (!e->snapshot)
+    BASE_TRY(source_open(e));
+    if (!e->source.snapshot)
         return base_status_make(BASE_INTERNAL, "the answer has no read time");
     run->cluster = cli_cluster_open(e->t.db.cli);
     struct qry_database database = qry_run_database(run, cli_transfer_database(&e->t), &run->arena);
 
     database.deadline = ch_in(database.env, STATE_S * CH_S);
     struct base_status status = qry_database_ask(
-        database, QRY_DO_COPY, (uint64_t)qry_time_us(e->snapshot->read_time), state);
+        database, QRY_DO_COPY, (uint64_t)qry_time_us(e->source.snapshot->read_time), state);
 
     if (!base_failed(status) || *state->mark || ch_cancelled())
         return status;
@@ -190,7 +169,7 @@ struct base_status cli_export_all(struct cli_transfer *t)
         fprintf(stderr, "Skipped %s: a restore or clone has not finished writing it\n",
                 qry_database_resource(&e.t.run.arena, cli_transfer_database(t)));
         base_status_free(&status);
-        e.space_count = 0;
+        e.skipped = true;
     }
     if (!base_failed(status))
         status = read_all(&e, "exporting");
