@@ -78,6 +78,8 @@ static int flags_read(struct copy *copy, const struct cli_args *args)
         return cli_usage(args, "--from and --to are the same");
     if (verify && (check || copy->overwrite || copy->catch_up))
         return cli_usage(args, "--verify excludes --check, --overwrite, --catch-up and --follow");
+    if (copy->name_space && strcmp(copy->name_space, COPY_POOL) == 0)
+        return cli_usage(args, "--namespace takes one name; leave it out to copy all namespaces");
     if (copy->quick && !check)
         return cli_usage(args, "--quick needs --check");
     if (copy->changed && !*copy->changed)

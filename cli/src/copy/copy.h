@@ -14,7 +14,10 @@
 
 #include "side.h"
 
-enum { COPY_PAGE_ITEMS = 500, COPY_SETS_MAX = 100000 };
+enum { COPY_PAGE_ITEMS = 500, COPY_SETS_MAX = 10000000 };
+
+/* The `space` of a set that spans namespaces (datastore_pool.c). No namespace has this name. */
+#define COPY_POOL "*"
 
 /* Appends to a repeated field that began empty, and returns the item. */
 #define COPY_APPEND(arena, message, field, item)               \
@@ -148,6 +151,8 @@ struct copy {
     bool schema_left; /* `schema` has left something for a second call, after the data */
     const struct ch_method **probed; /* by copy_permission_check */
     size_t n_probed;
+    struct qry_names unpooled; /* the namespaces that have sets of their own, sorted */
+    struct qry_names reserved; /* what this command has said about reserved kinds in pools */
     int64_t began_us;
     uint64_t total; /* of the progress; 0: not known */
     uint64_t read, written, deleted, differences, obstacles;

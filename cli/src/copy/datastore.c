@@ -1,5 +1,6 @@
 /* datastore.c: entities as the items of a copy. A set is a kind in a namespace. An item's key is
- * the ordered form of the entity's path (queryapi/path.h), and its value is the Entity message. */
+ * the ordered form of the entity's path (queryapi/path.h), and its value is the Entity message.
+ * Where that would make many small sets, they are pooled (datastore_pool.c). */
 #include "datastore.h"
 
 #include <stdlib.h>
@@ -14,8 +15,9 @@
 
 enum {
     SAMPLES_A_RANGE = 16,
-    SAMPLES_MIN = 8,   /* a kind with fewer is too small to cut */
-    LOOKUP_KEYS = 100, /* bounds a page of large entities */
+    SAMPLES_MIN = 8,      /* a kind with fewer is too small to cut */
+    LOOKUP_KEYS = 100,    /* bounds a page of large entities */
+    PLAIN_SETS_MAX = 200, /* a side with more has pools */
     YEAR_2000_S = 946684800
 };
 
@@ -32,14 +34,29 @@ qry_partition *copy_partition_of(const struct copy *copy, struct base_bytes spac
     return partition;
 }
 
-qry_key *copy_key_of(struct base_bytes path, const qry_partition *partition,
-                     struct base_arena *arena)
+/* Its partition has only the namespace. */
+static qry_key *key_decode(const struct copy_set *set, struct base_bytes bytes,
+                           struct base_arena *arena)
 {
+    qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
     qry_key *key;
-    bool good = qry_take_path(path, partition, arena, &key);
+
+    partition->namespace_id =
+        ch_data_of(copy_is_pool(set) ? cli_position_take_space(arena, &bytes) : set->space);
+    bool good = qry_take_path(bytes, partition, arena, &key);
 
     BASE_ASSERT(good);
     return key;
+}
+
+qry_key *copy_key_of(const struct copy *copy, const struct copy_set *set, struct base_bytes key,
+                     struct base_arena *arena)
+{
+    qry_key *decoded = key_decode(set, key, arena);
+
+    decoded->partition_id->project_id = ch_data_str(copy->project);
+    decoded->partition_id->database_id = ch_data_str(copy->database);
+    return decoded;
 }
 
 static struct base_bytes path_of(const qry_key *key, struct base_arena *arena)
@@ -50,78 +67,11 @@ static struct base_bytes path_of(const qry_key *key, struct base_arena *arena)
     return base_buf_keep(arena, &path);
 }
 
-static PB(PropertyReference) * property_named(const char *name, struct base_arena *arena)
-{
-    PB(PropertyReference) *property = DS_NEW(arena, PropertyReference, property_reference);
-
-    property->name = ch_data_str(name);
-    return property;
-}
-
-/* `order` may be NULL. */
-static PB(RunQueryRequest)
-    query_new(const struct copy *copy, struct base_bytes space, struct base_bytes kind,
-              const char *order, bool keys_only, size_t limit, struct base_arena *arena)
-{
-    PB(RunQueryRequest) request = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__INIT;
-    qry_query_proto *query = request.query = DS_NEW(arena, Query, query);
-
-    request.query_type_case = GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY;
-    request.partition_id = copy_partition_of(copy, space, arena);
-    request.project_id = request.partition_id->project_id;
-    request.database_id = request.partition_id->database_id;
-    COPY_APPEND(arena, query, kind, DS_NEW(arena, KindExpression, kind_expression))->name =
-        ch_data_of(kind);
-    if (keys_only)
-        COPY_APPEND(arena, query, projection, DS_NEW(arena, Projection, projection))->property =
-            property_named(KEY, arena);
-    if (order) {
-        COPY_APPEND(arena, query, order, DS_NEW(arena, PropertyOrder, property_order))->property =
-            property_named(order, arena);
-        query->order[0]->direction = GOOGLE__DATASTORE__V1__PROPERTY_ORDER__DIRECTION__ASCENDING;
-    }
-    query->limit = CH_MESSAGE(arena, Google__Protobuf__Int32Value, google__protobuf__int32_value);
-    query->limit->value = (int32_t)limit;
-    return request;
-}
-
-/* Returns the filter's value, which is to be filled in. */
-static qry_value *filter_add(qry_query_proto *query, const char *name, int operator, int type,
-                             struct base_arena *arena)
-{
-    qry_filter *filter = DS_NEW(arena, Filter, filter);
-
-    if (!query->filter) {
-        query->filter = DS_NEW(arena, Filter, filter);
-        query->filter->filter_type_case =
-            GOOGLE__DATASTORE__V1__FILTER__FILTER_TYPE_COMPOSITE_FILTER;
-        query->filter->composite_filter = DS_NEW(arena, CompositeFilter, composite_filter);
-        query->filter->composite_filter->op =
-            GOOGLE__DATASTORE__V1__COMPOSITE_FILTER__OPERATOR__AND;
-    }
-    COPY_APPEND(arena, query->filter->composite_filter, filters, filter);
-    filter->filter_type_case = GOOGLE__DATASTORE__V1__FILTER__FILTER_TYPE_PROPERTY_FILTER;
-    filter->property_filter = DS_NEW(arena, PropertyFilter, property_filter);
-    filter->property_filter->property = property_named(name, arena);
-    filter->property_filter->op = operator;
-    return filter->property_filter->value = qry_value_new(arena, type);
-}
-
-static bool has_whole_key(const qry_result *result)
-{
-    const qry_key *key = result->entity ? result->entity->key : NULL;
-
-    for (size_t i = 0; key && i < key->n_path; i++)
-        if (!key->path[i]->kind.len || !key->path[i]->id_type_case)
-            return false;
-    return key && key->n_path > 0 && key->n_path <= QRY_PATH_ELEMENTS_MAX;
-}
-
 static struct base_status results_check(const struct copy_side *side, qry_result **results,
                                         size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!has_whole_key(results[i]))
+        if (!cli_has_whole_key(results[i]->entity))
             return base_status_make(BASE_INTERNAL, "%s returns an entity without a key",
                                     side->address);
     return BASE_STATUS_OK;
@@ -150,40 +100,18 @@ static CH_WAITS struct base_status batch_next(struct copy_side *side, PB(RunQuer
 
 /* ---- the survey ---- */
 
-/* The names in a metadata kind, in the pass's arena. The default namespace has an id. */
-static CH_WAITS struct base_status names_list(struct copy *copy, struct copy_side *side,
-                                              struct base_bytes space, const char *kind,
-                                              struct base_bytes **names, size_t *count)
+static CH_WAITS struct base_status names_list(struct copy_side *side, struct base_bytes space,
+                                              const char *kind, size_t most,
+                                              struct qry_names *names)
 {
-    PB(RunQueryRequest)
-    request =
-        query_new(copy, space, base_bytes_str(kind), NULL, true, COPY_PAGE_ITEMS, &copy->pass);
+    struct base_status status = cli_source_names(&side->entities, space, kind, most, names);
 
-    for (bool more = true; more && *count <= COPY_SETS_MAX;) {
-        const qry_batch *batch;
-        struct base_status status = batch_next(side, &request, &copy->pass, &batch, &more);
-
-        if (status.code == BASE_INVALID_ARGUMENT || status.code == BASE_UNIMPLEMENTED)
-            return base_status_wrap(status, "listing %s, which --namespace with --kinds avoids",
-                                    kind);
-        BASE_TRY(status);
-        for (size_t i = 0; i < batch->n_entity_results; i++) {
-            const qry_path_element *element = batch->entity_results[i]->entity->key->path[0];
-
-            BASE_GROW(&copy->pass, *names, *count);
-            (*names)[(*count)++] = element->id_type_case == ELEMENT(NAME)
-                                       ? ch_bytes_of(element->name)
-                                       : BASE_BYTES_EMPTY;
-        }
-    }
-    if (*count > COPY_SETS_MAX)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "%s has more than %d names; choose with --namespace and --kinds",
-                                kind, COPY_SETS_MAX);
-    return BASE_STATUS_OK;
+    if (status.code == BASE_INVALID_ARGUMENT || status.code == BASE_UNIMPLEMENTED)
+        return base_status_wrap(status, "listing %s, which --namespace with --kinds avoids", kind);
+    return status;
 }
 
-static bool is_reserved(struct base_bytes name)
+bool copy_is_reserved(struct base_bytes name)
 {
     return name.len >= 4 && memcmp(name.data, "__", 2) == 0 &&
            memcmp(name.data + name.len - 2, "__", 2) == 0;
@@ -202,44 +130,104 @@ static void reserved_omit(struct copy *copy, const struct copy_side *side, const
     copy_omit(copy, text, side->is_source ? "does not carry over" : NULL);
 }
 
-static CH_WAITS struct base_status kinds_list(struct copy *copy, struct copy_side *side,
-                                              struct base_bytes space)
+static CH_WAITS struct base_status side_call(void *side, const struct ch_method *method,
+                                             const void *request, struct base_arena *arena,
+                                             void *reply)
 {
-    struct base_bytes *kinds = NULL;
-    size_t count = copy->name_count;
+    return copy_call(side, method, request, arena, reply);
+}
 
-    if (is_reserved(space)) {
-        reserved_omit(copy, side, "namespace", space, BASE_BYTES_EMPTY);
-        return BASE_STATUS_OK;
-    }
-    if (!count)
-        BASE_TRY(names_list(copy, side, space, "__kind__", &kinds, &count));
-    for (size_t i = 0; i < count; i++) {
-        struct base_bytes kind = kinds ? kinds[i] : base_bytes_str(copy->names[i]);
-        struct copy_set *set;
+static CH_WAITS struct base_status spaces_list(struct copy *copy, struct copy_side *side)
+{
+    struct qry_names all = { 0 }, *spaces = &side->entities.spaces;
 
-        if (is_reserved(kind)) {
-            if (kinds && !base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")))
-                reserved_omit(copy, side, "kind", kind, space);
-            continue;
-        }
-        BASE_TRY(copy_set_get(copy, space, kind, &set));
-        set->listed = set->changes_kept = true;
-        set->schema = NULL;
+    side->entities =
+        (struct cli_source){ side_call,      side,        copy->project,
+                             copy->database, &copy->pass, .by_queries = side->is_google,
+                             .listed = true };
+    if (copy->name_space)
+        qry_names_add(&copy->pass, &all, base_bytes_str(copy->name_space));
+    else
+        BASE_TRY(names_list(side, BASE_BYTES_EMPTY, "__namespace__", SIZE_MAX, &all));
+    spaces->names = all.names;
+    for (size_t i = 0; i < all.count; i++) {
+        if (copy_is_reserved(all.names[i]))
+            reserved_omit(copy, side, "namespace", all.names[i], BASE_BYTES_EMPTY);
+        else
+            spaces->names[spaces->count++] = all.names[i];
     }
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status sets_list(struct copy *copy, struct copy_side *side)
-{
-    struct base_bytes *spaces = NULL;
-    size_t count = 0;
+/* The kinds that a side has in some namespaces. */
+struct listing {
+    struct copy_side *side;
+    struct qry_names spaces, *kinds; /* of each of them */
+    size_t count;                    /* of all kinds */
+};
 
-    if (copy->name_space)
-        return kinds_list(copy, side, base_bytes_str(copy->name_space));
-    BASE_TRY(names_list(copy, side, BASE_BYTES_EMPTY, "__namespace__", &spaces, &count));
-    for (size_t i = 0; i < count; i++)
-        BASE_TRY(kinds_list(copy, side, spaces[i]));
+/* Stops when the count is above `most`. */
+static CH_WAITS struct base_status kinds_list(struct copy *copy, struct copy_side *side,
+                                              struct qry_names spaces, size_t most,
+                                              struct listing *out)
+{
+    struct qry_names chosen = { 0 };
+
+    *out =
+        (struct listing){ side, spaces, BASE_NEW_ARRAY(&copy->pass, struct qry_names, spaces.count),
+                          spaces.count > most ? spaces.count : 0 };
+    for (size_t i = 0; i < copy->name_count; i++)
+        qry_names_add(&copy->pass, &chosen, base_bytes_str(copy->names[i]));
+    for (size_t i = 0; i < spaces.count && out->count <= most; i++) {
+        out->kinds[i] = chosen;
+        if (!chosen.count)
+            BASE_TRY(names_list(side, spaces.names[i], "__kind__", most, &out->kinds[i]));
+        out->count += out->kinds[i].count;
+    }
+    return BASE_STATUS_OK;
+}
+
+static struct base_status sets_add(struct copy *copy, const struct listing *listing)
+{
+    for (size_t i = 0; i < listing->spaces.count; i++) {
+        for (size_t k = 0; k < listing->kinds[i].count; k++) {
+            struct base_bytes space = listing->spaces.names[i], kind = listing->kinds[i].names[k];
+            struct copy_set *set;
+
+            if (copy_is_reserved(kind)) {
+                if (!copy->name_count && !base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")))
+                    reserved_omit(copy, listing->side, "kind", kind, space);
+                continue;
+            }
+            BASE_TRY(copy_set_get(copy, space, kind, &set));
+            set->listed = set->changes_kept = true;
+            set->schema = NULL;
+        }
+    }
+    return BASE_STATUS_OK;
+}
+
+/* --quick reads the beginning of each kind, so it has no pools. */
+static CH_WAITS struct base_status sets_list(struct copy *copy)
+{
+    struct copy_side *sides[] = { &copy->source, &copy->target };
+    struct listing listings[2];
+    size_t most = copy->quick ? SIZE_MAX : PLAIN_SETS_MAX;
+    bool pools = !copy->quick && copy_has_pools(copy);
+
+    for (int i = 0; i < 2; i++)
+        BASE_TRY(spaces_list(copy, sides[i]));
+    for (int i = 0; i < 2 && !pools; i++) {
+        BASE_TRY(kinds_list(copy, sides[i], sides[i]->entities.spaces, most, &listings[i]));
+        pools = listings[i].count > most;
+    }
+    if (pools)
+        BASE_TRY(copy_pools_survey(copy));
+    for (int i = 0; i < 2; i++) {
+        if (pools)
+            BASE_TRY(kinds_list(copy, sides[i], copy->unpooled, SIZE_MAX, &listings[i]));
+        BASE_TRY(sets_add(copy, &listings[i]));
+    }
     return BASE_STATUS_OK;
 }
 
@@ -250,21 +238,20 @@ static CH_WAITS struct base_status name_check(struct copy *copy, struct base_byt
 
     for (const struct copy_set *set = copy->sets; set; set = set->hh.next) {
         for (int i = 0; i < 2 && set->listed && base_bytes_eq(set->name, name); i++) {
-            PB(RunQueryRequest)
-            request = query_new(copy, set->space, name, NULL, true, 1, &copy->pass);
-            const qry_batch *batch;
-            bool more;
+            struct copy_query query = { set, .keys_only = true, .limit = 1 };
+            struct copy_page page = { 0 };
+            struct base_status status = copy->api->read(copy, sides[i], &query, &page);
 
-            BASE_TRY(batch_next(sides[i], &request, &copy->pass, &batch, &more));
-            if (batch->n_entity_results)
-                return BASE_STATUS_OK;
+            base_arena_free(&page.arena);
+            if (base_failed(status) || page.last.len)
+                return status;
         }
     }
     copy_omit(copy,
               base_arena_printf(&copy->pass, "the %skind %s of --kinds%s",
-                                is_reserved(name) ? "reserved " : "",
+                                copy_is_reserved(name) ? "reserved " : "",
                                 cli_one_line(&copy->pass, name),
-                                is_reserved(name) ? "" : " (which neither side has)"),
+                                copy_is_reserved(name) ? "" : " (which neither side has)"),
               "is left out");
     copy->differences++;
     return BASE_STATUS_OK;
@@ -283,8 +270,8 @@ static const qry_value *property_get(const qry_entity *entity, struct base_bytes
 static CH_WAITS void total_estimate(struct copy *copy)
 {
     PB(RunQueryRequest)
-    request = query_new(copy, BASE_BYTES_EMPTY, BASE_BYTES_LIT("__Stat_Total__"), NULL, false, 1,
-                        &copy->pass);
+    request = cli_query_new(&copy->source.entities, BASE_BYTES_EMPTY,
+                            BASE_BYTES_LIT("__Stat_Total__"), NULL, false, 1, &copy->pass);
     const qry_batch *batch;
     bool more;
 
@@ -300,8 +287,7 @@ static CH_WAITS void total_estimate(struct copy *copy)
 /* A kind that only the target has is a set too, since the source may have lost its last entity. */
 static CH_WAITS struct base_status survey(struct copy *copy)
 {
-    BASE_TRY(sets_list(copy, &copy->source));
-    BASE_TRY(sets_list(copy, &copy->target));
+    BASE_TRY(sets_list(copy));
     for (size_t i = 0; i < copy->name_count && !copy->surveyed; i++)
         BASE_TRY(name_check(copy, base_bytes_str(copy->names[i])));
     if (copy->name_count)
@@ -317,9 +303,13 @@ static CH_WAITS struct base_status split(struct copy *copy, const struct copy_se
                                          size_t ranges, struct base_arena *arena,
                                          struct base_bytes **keys, size_t *count)
 {
+    if (copy_is_pool(set)) {
+        copy_pool_split(copy, ranges, arena, keys, count);
+        return BASE_STATUS_OK;
+    }
     PB(RunQueryRequest)
-    request = query_new(copy, set->space, set->name, "__scatter__", true,
-                        ranges * SAMPLES_A_RANGE - 1, arena);
+    request = cli_query_new(&copy->source.entities, set->space, set->name, "__scatter__", true,
+                            ranges * SAMPLES_A_RANGE - 1, arena);
     const qry_batch *batch;
     bool more;
     struct base_status status = batch_next(&copy->source, &request, arena, &batch, &more);
@@ -337,38 +327,42 @@ static CH_WAITS struct base_status split(struct copy *copy, const struct copy_se
 /* ---- reading ---- */
 
 /* Each side deletes expired entities in its own time, so both are read as if they were gone. */
-static void entity_add(struct copy *copy, const struct copy_set *set, qry_entity *entity,
-                       struct copy_page *page)
+void copy_entity_add(struct copy *copy, const struct copy_set *set, qry_entity *entity,
+                     struct copy_page *page)
 {
     const struct copy_ttl *ttl = set->schema;
+    const qry_key *key = entity->key;
+    struct base_bytes bytes =
+        copy_is_pool(set) ? cli_position_of(&page->arena, key) : path_of(key, &page->arena);
+
+    while (ttl && !base_bytes_eq(ttl->kind, ch_bytes_of(key->path[key->n_path - 1]->kind)))
+        ttl = ttl->next;
     const qry_value *end = ttl ? property_get(entity, ttl->property, VALUE(TIMESTAMP_VALUE)) : NULL;
     bool expired =
         end && end->timestamp_value->seconds < ch_wall_us(copy->cli->env) / 1000000 - ttl->offset_s;
 
-    copy_page_add(page,
-                  (struct copy_item){ path_of(entity->key, &page->arena), expired ? NULL : entity,
-                                      ch_proto_size(&entity->base) });
+    copy_page_add(
+        page, (struct copy_item){ bytes, expired ? NULL : entity, ch_proto_size(&entity->base) });
 }
 
 static CH_WAITS struct base_status lookup(struct copy *copy, struct copy_side *side,
                                           const struct copy_query *query, struct copy_page *page)
 {
     PB(LookupRequest) request = GOOGLE__DATASTORE__V1__LOOKUP_REQUEST__INIT;
-    qry_partition *partition = copy_partition_of(copy, query->set->space, &page->arena);
     size_t count = MIN(query->key_count, LOOKUP_KEYS);
 
-    request.project_id = partition->project_id;
-    request.database_id = partition->database_id;
+    request.project_id = ch_data_str(copy->project);
+    request.database_id = ch_data_str(copy->database);
     for (size_t i = 0; i < count; i++)
         COPY_APPEND(&page->arena, &request, keys,
-                    copy_key_of(query->keys[i], partition, &page->arena));
+                    copy_key_of(copy, query->set, query->keys[i], &page->arena));
     while (request.n_keys) {
         PB(LookupResponse) * reply;
 
         BASE_TRY(copy_call(side, METHOD(LOOKUP), &request, &page->arena, &reply));
         BASE_TRY(results_check(side, reply->found, reply->n_found));
         for (size_t i = 0; i < reply->n_found; i++)
-            entity_add(copy, query->set, reply->found[i]->entity, page);
+            copy_entity_add(copy, query->set, reply->found[i]->entity, page);
         request.keys = reply->deferred;
         request.n_keys = reply->n_deferred;
     }
@@ -387,19 +381,21 @@ static CH_WAITS struct base_status page_read(struct copy *copy, struct copy_side
 
     if (query->key_count)
         return lookup(copy, side, query, page);
+    if (copy_is_pool(query->set))
+        return copy_pool_read(copy, side, query, page);
     PB(RunQueryRequest)
-    request = query_new(copy, query->set->space, query->set->name, KEY, query->keys_only,
-                        query->limit, arena);
+    request = cli_query_new(&side->entities, query->set->space, query->set->name, KEY,
+                            query->keys_only, query->limit, arena);
 
     if (query->after.len)
-        filter_add(request.query, KEY, FILTER_OP(GREATER_THAN), VALUE(KEY_VALUE), arena)
-            ->key_value = copy_key_of(query->after, request.partition_id, arena);
+        cli_query_filter(request.query, KEY, FILTER_OP(GREATER_THAN), VALUE(KEY_VALUE), arena)
+            ->key_value = copy_key_of(copy, query->set, query->after, arena);
     if (query->last.len)
-        filter_add(request.query, KEY, FILTER_OP(LESS_THAN_OR_EQUAL), VALUE(KEY_VALUE), arena)
-            ->key_value = copy_key_of(query->last, request.partition_id, arena);
+        cli_query_filter(request.query, KEY, FILTER_OP(LESS_THAN_OR_EQUAL), VALUE(KEY_VALUE), arena)
+            ->key_value = copy_key_of(copy, query->set, query->last, arena);
     BASE_TRY(batch_next(side, &request, arena, &batch, &page->more));
     for (size_t i = 0; i < batch->n_entity_results; i++)
-        entity_add(copy, query->set, batch->entity_results[i]->entity, page);
+        copy_entity_add(copy, query->set, batch->entity_results[i]->entity, page);
     return BASE_STATUS_OK;
 }
 
@@ -407,12 +403,13 @@ static PB(RunQueryRequest) changes_query(struct copy *copy, const struct copy_se
                                          int64_t since_s, size_t limit, struct base_arena *arena)
 {
     PB(RunQueryRequest)
-    request = query_new(copy, set->space, set->name, copy->changed, true, limit, arena);
+    request = cli_query_new(&copy->source.entities, set->space, set->name, copy->changed, true,
+                            limit, arena);
     qry_time *since = CH_MESSAGE(arena, qry_time, google__protobuf__timestamp);
 
     since->seconds = since_s;
-    filter_add(request.query, copy->changed, FILTER_OP(GREATER_THAN_OR_EQUAL),
-               VALUE(TIMESTAMP_VALUE), arena)
+    cli_query_filter(request.query, copy->changed, FILTER_OP(GREATER_THAN_OR_EQUAL),
+                     VALUE(TIMESTAMP_VALUE), arena)
         ->timestamp_value = since;
     return request;
 }
@@ -448,8 +445,9 @@ static CH_WAITS struct base_status changes_list(struct copy *copy, struct copy_k
 static CH_WAITS struct base_status changes(struct copy *copy, struct copy_keys *keys, bool *found)
 {
     struct base_arena arena = { 0 }, page = { 0 };
-    struct base_status status =
-        copy->changed ? changes_list(copy, keys, &arena, &page, found) : BASE_STATUS_OK;
+    struct base_status status = copy->changed && !copy_is_pool(keys->set)
+                                    ? changes_list(copy, keys, &arena, &page, found)
+                                    : BASE_STATUS_OK;
 
     base_arena_free(&arena);
     base_arena_free(&page);
@@ -494,12 +492,14 @@ static bool equal(void *a, void *b)
 }
 
 static const char *key_text(struct base_arena *arena, const struct copy_set *set,
-                            struct base_bytes path)
+                            struct base_bytes bytes)
 {
-    const char *text = qry_key_to_text(arena, copy_key_of(path, NULL, arena));
+    qry_key *key = key_decode(set, bytes, arena);
+    struct base_bytes space = qry_name_space_of(key);
+    const char *text = qry_key_to_text(arena, key);
 
-    if (set->space.len)
-        text = base_arena_printf(arena, "%s in the namespace %.*s", text, BASE_FMT(set->space));
+    if (space.len)
+        text = base_arena_printf(arena, "%s in the namespace %.*s", text, BASE_FMT(space));
     return cli_one_line(arena, base_bytes_str(text));
 }
 

@@ -336,6 +336,8 @@ struct base_status copy_datastore_settings_survey(struct copy *copy)
               "entities' versions and times of creation and update, statistics, IAM policies, "
               "backups and exemptions from built-in indexes",
               NULL);
+    const struct copy_ttl *ttls = NULL;
+
     for (size_t i = 0; i < source.n_ttls; i++) {
         struct copy_ttl *ttl = BASE_NEW(&copy->pass, struct copy_ttl);
         struct base_bytes kind = ttl_of(copy, source.ttls[i], ttl);
@@ -344,10 +346,12 @@ struct base_status copy_datastore_settings_survey(struct copy *copy)
                   base_arena_printf(&copy->pass, "expired entities of %s",
                                     cli_one_line(&copy->pass, kind)),
                   "are left out");
-        for (struct copy_set *set = copy->sets; set; set = set->hh.next)
-            if (base_bytes_eq(set->name, kind))
-                set->schema = ttl;
+        ttl->kind = kind;
+        ttl->next = ttls;
+        ttls = ttl;
     }
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next)
+        set->schema = ttls;
     if (!source.database || copy->surveyed)
         return BASE_STATUS_OK;
     database_note(copy, source.database);

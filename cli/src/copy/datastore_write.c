@@ -60,11 +60,10 @@ struct base_status copy_datastore_write(struct copy *copy, const struct copy_set
 {
     PB(CommitRequest) commit = NAME(COMMIT_REQUEST__INIT);
     PB(ReserveIdsRequest) reserve = NAME(RESERVE_IDS_REQUEST__INIT);
-    qry_partition *partition = copy_partition_of(copy, set->space, arena);
     void *reply;
 
-    commit.project_id = reserve.project_id = partition->project_id;
-    commit.database_id = reserve.database_id = partition->database_id;
+    commit.project_id = reserve.project_id = ch_data_str(copy->project);
+    commit.database_id = reserve.database_id = ch_data_str(copy->database);
     commit.mode = NAME(COMMIT_REQUEST__MODE__NON_TRANSACTIONAL);
     for (size_t i = 0; i < count; i++) {
         qry_mutation *mutation =
@@ -73,13 +72,13 @@ struct base_status copy_datastore_write(struct copy *copy, const struct copy_set
 
         mutation->operation_case = entity ? MUTATION(UPSERT) : MUTATION(DELETE);
         if (!entity) {
-            mutation->delete_ = copy_key_of(items[i].key, partition, arena);
+            mutation->delete_ = copy_key_of(copy, set, items[i].key, arena);
             continue;
         }
         const qry_path_element *own = entity->key->path[entity->key->n_path - 1];
 
         mutation->upsert = entity;
-        entity->key->partition_id = partition;
+        entity->key = copy_key_of(copy, set, items[i].key, arena);
         if (!items[i].replaces && own->id_type_case == ELEMENT(ID) && own->id > 0)
             COPY_APPEND(arena, &reserve, keys, entity->key);
     }
@@ -95,7 +94,7 @@ struct base_status copy_datastore_item_check(struct copy *copy, const struct cop
     struct qry_scope scope = { base_bytes_str(copy->project), base_bytes_str(copy->database) };
     qry_entity *entity = item->value;
 
-    entity->key->partition_id = copy_partition_of(copy, set->space, arena);
+    entity->key = copy_key_of(copy, set, item->key, arena);
     return item_blame(qry_check_entity(&scope, entity, arena), set, item, arena);
 }
 

@@ -7,6 +7,7 @@
 enum {
     RANGES_A_WORKER = 4,
     SAVE_MS = 500,
+    SETS_A_SAVE = 10000,          /* a file with more is saved less often */
     VERIFY_RESUMES_S = 24 * 3600, /* an older comparison says too little about today's data */
     PAUSE_S = 2,                  /* between two passes of --follow */
     /* A change may bear a time that is so much before the moment at which it can be read. The
@@ -114,6 +115,7 @@ static CH_WAITS struct base_status crew_watch(struct crew *crew)
     bool first = !copy->complete && !crew->planning;
     struct cli_progress bar = { env, verbs[copy->mode],
                                 copy->api->progress_in_bytes ? NULL : copy->api->items };
+    size_t turns = 0, turns_a_save = HASH_COUNT(copy->sets) / SETS_A_SAVE + 1;
 
     while (crew->running && !base_failed(crew->failure)) {
         if (first)
@@ -122,7 +124,8 @@ static CH_WAITS struct base_status crew_watch(struct crew *crew)
 
         if (outcome == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED, "interrupted");
-        if (outcome == CH_TIMEOUT && first && copy->mode != COPY_CHECK)
+        if (outcome == CH_TIMEOUT && first && copy->mode != COPY_CHECK &&
+            ++turns % turns_a_save == 0)
             BASE_TRY(copy_state_save(copy));
     }
     return base_status_copy(&crew->failure);

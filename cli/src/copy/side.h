@@ -3,6 +3,7 @@
 #define CLI_COPY_SIDE_H
 
 #include "chassis/rpc_client.h"
+#include "common/walk.h"
 #include "credentials.h"
 #include "pace.h"
 
@@ -27,6 +28,7 @@ struct copy_side {
     } hosts[COPY_HOSTS];
     struct copy_pace admin_reads, admin_writes;
     bool answered; /* until then a call is retried only briefly, since the address may be wrong */
+    struct cli_source entities; /* Datastore only; as the latest survey found it */
 };
 
 /* Reads the files, and does not connect. Close the side after a failure too. */

@@ -14,7 +14,7 @@
 
 #define MAGIC "strata copy 1\n"
 
-enum { STATE_BYTES_MAX = 256 << 20 };
+enum { STATE_BYTES_MAX = INT32_MAX };
 
 struct base_status copy_set_get(struct copy *copy, struct base_bytes space, struct base_bytes name,
                                 struct copy_set **out)
@@ -33,7 +33,10 @@ struct base_status copy_set_get(struct copy *copy, struct base_bytes space, stru
         set->space = base_bytes_dup(arena, space);
         set->name = base_bytes_dup(arena, name);
         set->label = cli_one_line(arena, name);
-        if (space.len)
+        if (base_bytes_eq_str(space, COPY_POOL))
+            set->label = base_arena_printf(arena, "%s%sthe small namespaces", set->label,
+                                           name.len ? " in " : "");
+        else if (space.len)
             set->label = base_arena_printf(arena, "%s in the namespace %s", set->label,
                                            cli_one_line(arena, space));
         HASH_ADD_KEYPTR(hh, copy->sets, kept, id.len, set);

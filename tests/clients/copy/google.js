@@ -102,7 +102,7 @@ const OWN = {
     return pass(request);
   },
   async RunQuery(google, request, pass) {
-    const { batch } = await pass(request), kind = request.query.kind[0].name, results = batch.entityResults ?? [];
+    const { batch } = await pass(request), kind = request.query.kind?.[0].name ?? '', results = batch.entityResults ?? [];
     if (kind === '__kind__' && results.length) results.push(...google.kinds.map(name => ({ entity: { key: { path: [{ kind, name }] } } })));
     if (!google.faults || results.length < 10 || kind.startsWith('__')) return { batch };
     results.length -= 3; // A batch may end before its limit.
