@@ -1,12 +1,14 @@
 /* walk.c: see walk.h. Google's messages do not declare the extension, so it is an unknown field in
  * both directions. Stored entities pass through without being decoded.
  *
+ * While enough of the entities are of the wanted kind, the walk reads all their rows, and does
+ * without the index of kinds. Each page decides that for the next one.
+ *
  * A cursor has what the walk has learned about its costs, as varints, and then the next row. */
 #include "walk.h"
 
 #include <sys/param.h>
 
-#include "chassis/background.h"
 #include "entity/stored.h"
 #include "find/explain.h"
 #include "find/tally.h"
@@ -15,13 +17,24 @@
 
 #define OPTION(type) GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_##type
 
-enum { WALK_FIELD = 600, HINTS = 5, HINT_MAX = 1 << 20 };
+enum {
+    WALK_FIELD = 600,
+    TAG_BYTES = 2, /* of that field */
+    HINTS = 5,
+    HINT_MAX = 1 << 20,
+    DENSE_ROWS_MIN = 16, /* after a smaller page, the walk keeps to the index */
+    DENSE_RATIO = 8, /* a scan may read so much more than it keeps, and beat the index and a get */
+    ROW_BYTES = 512, /* that cost a scan as much as one more row */
+    SPARSE_PAGES = 16, /* that use the index, after a page that was mostly of other kinds */
+};
 
 struct paging {
     struct qry_request *request;
     const Strata__Queryapi__V1__Walk *asked;
     struct qry_kind_walk walk;
     struct base_bytes kind, name_space; /* of the walk */
+    struct base_bytes kind_start;       /* of a path element of that kind */
+    bool was_sparse;                    /* so the next page uses the index too */
     Strata__Queryapi__V1__WalkPage out;
 };
 
@@ -59,11 +72,12 @@ static struct base_status row_behind(const struct paging *p, ProtobufCBinaryData
     struct base_buf out = { 0 };
     if (!take_name_space(&path, p->request->arena, name_space))
         return BAD("A bound of the walk is not a position.");
-    if (p->kind.len)
+    if (p->walk.kind_count)
         qry_put_kind_prefix(&out, *name_space, p->kind);
     else
         qry_put_space(&out, QRY_ROWS_ENTITY, *name_space);
     base_buf_put_bytes(&out, path);
+    out.len = MIN(out.len, TXN_KEY_MAX); /* no row is longer */
     base_buf_put_u8(&out, 0);
     *row = base_buf_keep(p->request->arena, &out);
     return BASE_STATUS_OK;
@@ -85,7 +99,7 @@ static ProtobufCBinaryData cursor_make(struct paging *p, struct base_bytes row)
     return ch_data_of(base_buf_keep(p->request->arena, &out));
 }
 
-static bool cursor_take(struct paging *p, struct base_bytes in, struct base_bytes rows)
+static bool cursor_take(struct paging *p, struct base_bytes in)
 {
     for (size_t i = 0; i < HINTS; i++) {
         uint64_t hint;
@@ -94,39 +108,55 @@ static bool cursor_take(struct paging *p, struct base_bytes in, struct base_byte
         *hint_at(&p->walk, i) = MIN(hint, HINT_MAX);
     }
     p->walk.from = in;
-    return base_bytes_starts_with(in, rows);
+    if (in.len && in.data[0] == QRY_ROWS_ENTITY)
+        p->walk.kind_count = 0;
+    return in.len && in.data[0] == (p->walk.kind_count ? QRY_ROWS_KIND : QRY_ROWS_ENTITY);
 }
 
 static struct base_status range_set(struct paging *p)
 {
     const Strata__Queryapi__V1__Walk *asked = p->asked;
-    const uint8_t space = p->kind.len ? QRY_ROWS_KIND : QRY_ROWS_ENTITY;
-    struct base_bytes rows = base_bytes(&space, 1), first = BASE_BYTES_EMPTY;
+    struct base_bytes first = BASE_BYTES_EMPTY;
     if (asked->after.len)
         BASE_TRY(row_behind(p, asked->after, &first, &p->walk.from));
+    if (asked->cursor.len && !cursor_take(p, ch_bytes_of(asked->cursor)))
+        return BAD("The cursor of the walk is not valid.");
     if (asked->last.len)
         BASE_TRY(row_behind(p, asked->last, &p->name_space, &p->walk.end));
     if (asked->last.len && base_bytes_eq(first, p->name_space))
         p->walk.name_space = &p->name_space;
-    if (asked->cursor.len && !cursor_take(p, ch_bytes_of(asked->cursor), rows))
-        return BAD("The cursor of the walk is not valid.");
-    if (p->kind.len > QRY_NAME_MAX || MAX(p->walk.from.len, p->walk.end.len) > TXN_KEY_MAX + 1)
-        return BAD("The kind or a bound of the walk is too long.");
+    if (p->kind.len > QRY_NAME_MAX || p->walk.from.len > TXN_KEY_MAX + 1)
+        return BAD("The kind or the cursor of the walk is too long.");
     return BASE_STATUS_OK;
 }
 
 /* ---- a page ---- */
 
-/* Leaves *entity empty for statistics, which only a walk of their kind finds. */
+/* Only a walk of their kind finds statistics. */
+static bool is_wanted(const struct paging *p, struct base_bytes path)
+{
+    if (!p->kind.len)
+        return !base_bytes_starts_with(path, BASE_BYTES_LIT("__Stat_"));
+    for (size_t len = qry_path_root_len(path); len > 0 && len < path.len;
+         len = qry_path_root_len(path))
+        path = base_bytes(path.data + len, path.len - len);
+    return base_bytes_starts_with(path, p->kind_start);
+}
+
+static struct base_bytes position_of(const struct qry_kind_page *page, size_t i)
+{
+    return base_bytes(page->keys[i].key.data + 1, page->keys[i].key.len - 1);
+}
+
+/* Leaves *entity empty if it is not wanted. */
 static struct base_status entity_of(const struct paging *p, const struct qry_kind_page *page,
                                     size_t i, struct base_bytes *entity)
 {
     struct qry_request *request = p->request;
-    struct base_bytes row = page->keys[i].key, path = base_bytes(row.data + 1, row.len - 1);
-    struct base_bytes name_space = BASE_BYTES_EMPTY;
-    if ((!p->kind.len || p->walk.keys_only) && !take_name_space(&path, request->arena, &name_space))
-        return QRY_DAMAGED;
-    if (!p->kind.len && base_bytes_starts_with(path, BASE_BYTES_LIT("__Stat_")))
+    struct base_bytes position = position_of(page, i), name_space;
+    size_t head = qry_ordered_len(position);
+    struct base_bytes path = base_bytes(position.data + head, position.len - head);
+    if (!is_wanted(p, path))
         return BASE_STATUS_OK;
     if (!p->walk.keys_only) {
         struct qry_stored stored;
@@ -134,6 +164,8 @@ static struct base_status entity_of(const struct paging *p, const struct qry_kin
         *entity = stored.entity;
         return stored.found ? BASE_STATUS_OK : QRY_DAMAGED;
     }
+    if (!take_name_space(&position, request->arena, &name_space))
+        return QRY_DAMAGED;
     qry_partition partition = GOOGLE__DATASTORE__V1__PARTITION_ID__INIT;
     qry_entity bare = GOOGLE__DATASTORE__V1__ENTITY__INIT;
     partition.project_id = ch_data_of(request->scope.project);
@@ -145,24 +177,48 @@ static struct base_status entity_of(const struct paging *p, const struct qry_kin
     return BASE_STATUS_OK;
 }
 
+/* Chooses the rows of the next page, after one that has kept `bytes` of its first `count` rows.
+ * Returns whether they are other rows than before. */
+static bool rows_switch(struct paging *p, const struct qry_kind_page *page, size_t count,
+                        size_t bytes)
+{
+    size_t read = 0;
+    if (!p->kind.len || p->walk.keys_only || count == 0)
+        return false;
+    if (p->walk.kind_count) {
+        p->walk.kind_count = count < DENSE_ROWS_MIN || p->was_sparse;
+        return !p->walk.kind_count;
+    }
+    for (size_t i = 0; i < count; i++)
+        read += ROW_BYTES + page->values[i].value.len;
+    if (read <= DENSE_RATIO * (bytes + ROW_BYTES * p->out.n_entities))
+        return false;
+    p->walk.kind_count = 1;
+    p->walk.sparse_pages = SPARSE_PAGES;
+    return true;
+}
+
 static CH_WAITS struct base_status page_make(struct paging *p)
 {
     struct qry_kind_page page;
+    p->was_sparse = p->walk.sparse_pages > 0;
     BASE_TRY(qry_kind_page_read(&p->walk, qry_database_of(p->request), &page));
     const struct txn_page *scanned = &page.scanned;
-    size_t count = scanned->count, at = 0;
+    size_t count = scanned->count, at = 0, bytes = 0;
     p->out.entities = BASE_NEW_ARRAY(p->request->arena, ProtobufCBinaryData, count);
-    for (size_t bytes = 0; at < count && bytes < QRY_KIND_PAGE_BYTES; at++) {
+    for (; at < count && bytes < QRY_KIND_PAGE_BYTES; at++) {
         struct base_bytes entity = BASE_BYTES_EMPTY;
         BASE_TRY(entity_of(p, &page, at, &entity));
         if (entity.len)
             p->out.entities[p->out.n_entities++] = ch_data_of(entity);
         bytes += entity.len;
     }
-    if (at < count)
-        p->out.cursor = cursor_make(p, scanned->rows[at].key);
-    else if (scanned->more)
-        p->out.cursor = cursor_make(p, scanned->next);
+    if (at == count && !scanned->more)
+        return BASE_STATUS_OK;
+    struct base_bytes next = at < count ? scanned->rows[at].key : scanned->next, name_space;
+    if (rows_switch(p, &page, at, bytes))
+        BASE_TRY(row_behind(p, ch_data_of(position_of(&page, at - 1)), &name_space, &next));
+    p->out.cursor = cursor_make(p, next);
     return BASE_STATUS_OK;
 }
 
@@ -183,9 +239,10 @@ static CH_WAITS struct base_status request_take(struct paging *p, const qry_run_
                     options->consistency_type_case == OPTION(NEW_TRANSACTION)))
         return BAD("A walk cannot be part of a transaction.");
     BASE_TRY(qry_read_open(p->request, options, &read)); /* it holds nothing outside of one */
-    size_t most = qry_page_rows(p->request->server, ch_background_rows(QRY_KIND_PAGE_ROWS));
+    size_t most = qry_page_rows(p->request->server, QRY_KIND_PAGE_ROWS);
     p->asked = (const Strata__Queryapi__V1__Walk *)asked;
     p->kind = ch_bytes_of(p->asked->kind);
+    p->kind_start = qry_span_of_kind(p->request->arena, p->kind).start;
     p->walk =
         (struct qry_kind_walk){ .kinds = &p->kind,
                                 .kind_count = p->kind.len > 0,
@@ -203,25 +260,25 @@ static void account(const struct paging *p, struct qry_explained *explained, enu
     Google__Datastore__V1__KindExpression *kinds = &kind;
     kind.name = ch_data_of(p->kind);
     query.kind = &kinds;
-    query.n_kind = p->walk.kind_count;
+    query.n_kind = p->kind.len > 0;
     explained->results = explained->rows_read = p->out.n_entities;
     explained->entities_read = p->walk.keys_only ? 0 : p->out.n_entities;
     qry_explain_end(explained);
     qry_tally(explained, &query, NULL, code);
 }
 
-static qry_run_query_reply *reply_of(const ProtobufCMessage *page, struct base_arena *arena)
+static qry_run_query_reply *reply_of(Strata__Queryapi__V1__WalkPage *page, struct base_arena *arena)
 {
     qry_run_query_reply *out = DS_NEW(arena, RunQueryResponse, run_query_response);
-    struct base_buf encoded = { 0 };
-    base_buf_put_varint(&encoded, ch_proto_size(page));
-    ch_proto_encode(page, &encoded);
-    struct base_bytes raw = base_buf_keep(arena, &encoded);
+    Strata__Queryapi__V1__WalkReply view = STRATA__QUERYAPI__V1__WALK_REPLY__INIT;
+    view.page = page;
+    uint8_t *raw = base_arena_alloc(arena, ch_proto_size(&view.base));
+    size_t size = protobuf_c_message_pack(&view.base, raw);
     out->base.n_unknown_fields = 1;
     out->base.unknown_fields = BASE_NEW(arena, ProtobufCMessageUnknownField);
     *out->base.unknown_fields =
-        (ProtobufCMessageUnknownField){ WALK_FIELD, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED, raw.len,
-                                        (uint8_t *)raw.data };
+        (ProtobufCMessageUnknownField){ WALK_FIELD, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+                                        size - TAG_BYTES, raw + TAG_BYTES };
     return out;
 }
 
@@ -232,6 +289,6 @@ struct base_status qry_run_walk(struct qry_request *request, void *message, void
     BASE_TRY(request_take(&p, message));
     struct base_status status = page_make(&p);
     account(&p, &explained, status.code);
-    *reply = reply_of(&p.out.base, request->arena);
+    *reply = reply_of(&p.out, request->arena);
     return status;
 }

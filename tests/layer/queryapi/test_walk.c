@@ -92,6 +92,24 @@ BED_TEST(a_walk_returns_what_lay_between_its_bounds)
     }
 }
 
+BED_TEST(a_walk_loses_nothing_where_its_kind_turns_dense_or_sparse)
+{
+    walk_proto walk = STRATA__QUERYAPI__V1__WALK__INIT;
+    struct base_buf wanted = { 0 };
+    for (int i = 0; i < 4 * 100; i++) {
+        ProtobufCBinaryData position = put(t, spaces[i / 100], i % 100 < 50 ? "A" : "AB", i + 1);
+        if (i % 100 < 50)
+            base_buf_put_bytes(&wanted, ch_bytes_of(position));
+    }
+    bed_call(t, COMMIT,
+             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':"
+             "[{'kind':'A','id':40},{'kind':'B','id':1}]}}}]}");
+    walk.kind = ch_data_str("A");
+    for (walk.limit = 15; walk.limit < 110; walk.limit += 5)
+        cr_assert(base_bytes_eq(found_by(t, walk, NULL), base_buf_bytes(&wanted)));
+    base_buf_free(&wanted);
+}
+
 BED_TEST(a_walk_refuses_transactions_and_rows_that_are_no_entities)
 {
     qry_run_query_request *in = bed_request(t, RUN_QUERY, "{'readOptions':{'newTransaction':{}}}");
