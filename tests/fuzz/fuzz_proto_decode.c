@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "chassis/proto_lenient.h"
+#include "chassis/proto_transcode.h"
 #include "fuzz.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "google/datastore/v1/datastore.strata.h"
@@ -14,6 +15,7 @@
 static const ProtobufCMessageDescriptor *const types[] = {
     &strata__test__v1__everything__descriptor,
     &strata__test__v1__older__descriptor,
+    &google__datastore__v1__entity__descriptor,
     &google__datastore__v1__commit_request__descriptor,
     &google__datastore__v1__run_query_request__descriptor,
     &google__datastore__v1__lookup_response__descriptor,
@@ -72,6 +74,19 @@ static void check_json(const ProtobufCMessage *message)
     base_arena_free(&arena);
 }
 
+/* `message` NULL: the bytes are malformed. Otherwise they are its encoding. */
+static void check_transcoder(const ProtobufCMessageDescriptor *type, struct base_bytes bytes,
+                             const ProtobufCMessage *message, struct base_arena *arena)
+{
+    struct base_buf wanted = { 0 }, got = { 0 };
+    bool good = message && base_status_drop(ch_proto_to_json(message, false, &wanted)) == BASE_OK;
+    enum base_code code = base_status_drop(ch_proto_transcode(type, bytes, arena, &got));
+    BASE_ASSERT(good == (code == BASE_OK));
+    BASE_ASSERT(base_bytes_eq(base_buf_bytes(&wanted), base_buf_bytes(&got)));
+    base_buf_free(&wanted);
+    base_buf_free(&got);
+}
+
 static bool try_decode(const ProtobufCMessageDescriptor *type, struct base_bytes bytes)
 {
     struct base_arena arena = { 0 };
@@ -87,6 +102,9 @@ static bool try_decode(const ProtobufCMessageDescriptor *type, struct base_bytes
         if (undamaged)
             check_with_protobuf_c(type, encoded);
         check_json(message);
+        check_transcoder(type, encoded, again, &arena);
+    } else {
+        check_transcoder(type, bytes, NULL, &arena);
     }
     base_status_free(&status);
     base_arena_free(&arena);

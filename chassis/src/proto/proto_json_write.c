@@ -10,6 +10,7 @@
 
 #include "base/codec.h"
 #include "chassis/proto_any.h"
+#include "chassis/proto_transcode.h"
 
 struct writer {
     struct base_buf *out;
@@ -451,4 +452,132 @@ static struct base_status write_message(struct writer *w, const ProtobufCMessage
     struct base_status status = write_by_type(w, message);
     w->depth--;
     return status;
+}
+
+/* ---- from the wire. False: the bytes are malformed or unusual, and need the decoder. ---- */
+
+struct transcoder {
+    struct writer w;
+    struct base_arena *scratch;
+    const uint8_t *at;
+};
+
+static bool transcode_message(struct transcoder *t, const ProtobufCMessageDescriptor *type,
+                              const uint8_t *end);
+
+/* NULL: the field is unknown or packed. */
+static inline const ProtobufCFieldDescriptor *take_tag(struct transcoder *t,
+                                                       const ProtobufCMessageDescriptor *type,
+                                                       const uint8_t *end)
+{
+    uint64_t tag;
+    if (!ch__take_varint(&t->at, end, &tag) || tag > UINT32_MAX)
+        return NULL;
+    const ProtobufCFieldDescriptor *field = ch__field_of(type, (uint32_t)tag >> 3);
+    return field && ch__wire_of(field->type) == (tag & 7) ? field : NULL;
+}
+
+static bool transcode_value(struct transcoder *t, const ProtobufCFieldDescriptor *field,
+                            const uint8_t *end)
+{
+    uint64_t number = sizeof(double); /* the value, or its length */
+    if (field->type != PROTOBUF_C_TYPE_DOUBLE && !ch__take_varint(&t->at, end, &number))
+        return false;
+    int32_t low = (int32_t)number;
+    if (field->type == PROTOBUF_C_TYPE_INT64)
+        return base_status_drop(write_value(&t->w, field, &number)) == BASE_OK;
+    if (field->type == PROTOBUF_C_TYPE_INT32 || field->type == PROTOBUF_C_TYPE_ENUM ||
+        (field->type == PROTOBUF_C_TYPE_BOOL && number <= 1))
+        return base_status_drop(write_value(&t->w, field, &low)) == BASE_OK;
+    if (number > (uint64_t)(end - t->at))
+        return false;
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE)
+        return transcode_message(t, field->descriptor, t->at + number);
+    struct base_bytes body = base_bytes(t->at, number);
+    t->at += number;
+    if (field->type == PROTOBUF_C_TYPE_DOUBLE) {
+        double value;
+        memcpy(&value, body.data, sizeof(value));
+        put_double(t->w.out, value, false);
+        return true;
+    }
+    return field->type == PROTOBUF_C_TYPE_BYTES &&
+           base_status_drop(put_text(&t->w, field, body)) == BASE_OK;
+}
+
+static bool transcode_entry(struct transcoder *t, const ProtobufCMessageDescriptor *type,
+                            const uint8_t *end)
+{
+    const ProtobufCFieldDescriptor *key = &type->fields[0], *value = &type->fields[1];
+    uint64_t len;
+    if (!ch__take_varint(&t->at, end, &len) || len > (uint64_t)(end - t->at))
+        return false;
+    end = t->at + len;
+    if (key->type != PROTOBUF_C_TYPE_BYTES || take_tag(t, type, end) != key ||
+        !transcode_value(t, key, end))
+        return false;
+    put_char(t->w.out, ':');
+    return take_tag(t, type, end) == value && transcode_value(t, value, end) && t->at == end;
+}
+
+static bool transcode_fields(struct transcoder *t, const ProtobufCMessageDescriptor *type,
+                             const uint8_t *end)
+{
+    const ProtobufCFieldDescriptor *last = NULL;
+    struct base_buf *out = t->w.out;
+    char closer = 0; /* of the last field, if that is repeated */
+    put_char(out, '{');
+    while (t->at < end) {
+        const ProtobufCFieldDescriptor *field = take_tag(t, type, end);
+        if (!field || (last && field->id < last->id) || (field == last && !closer))
+            return false;
+        bool map = field->reserved_flags & CH_FIELD_MAP;
+        if (closer && field != last)
+            put_char(out, closer);
+        if (last)
+            put_char(out, ',');
+        if (field != last) {
+            put_quoted(out, base_bytes_str(field->reserved2));
+            put_char(out, ':');
+            closer = (char)(map ? '}' : field->label == PROTOBUF_C_LABEL_REPEATED ? ']' : 0);
+            if (closer)
+                put_char(out, map ? '{' : '[');
+        }
+        if (!(map ? transcode_entry(t, field->descriptor, end) : transcode_value(t, field, end)))
+            return false;
+        last = field;
+    }
+    if (closer)
+        put_char(out, closer);
+    put_char(out, '}');
+    return true;
+}
+
+static bool transcode_message(struct transcoder *t, const ProtobufCMessageDescriptor *type,
+                              const uint8_t *end)
+{
+    if (ch__wkt_of(type) != CH__WKT_NONE) {
+        struct base_bytes body = base_bytes(t->at, (size_t)(end - t->at));
+        ProtobufCMessage *message;
+        t->at = end;
+        return base_status_drop(ch_proto_decode(type, body, t->scratch, &message)) == BASE_OK &&
+               base_status_drop(write_message(&t->w, message)) == BASE_OK;
+    }
+    bool good = t->w.depth++ < CH_PROTO_DEPTH_MAX && transcode_fields(t, type, end);
+    t->w.depth--;
+    return good;
+}
+
+struct base_status ch_proto_transcode(const ProtobufCMessageDescriptor *type,
+                                      struct base_bytes bytes, struct base_arena *scratch,
+                                      struct base_buf *out)
+{
+    struct transcoder t = { { out }, scratch, bytes.data };
+    size_t start = out->len;
+    ProtobufCMessage *message;
+    if (bytes.len && transcode_message(&t, type, bytes.data + bytes.len))
+        return BASE_STATUS_OK;
+    out->len = start;
+    BASE_TRY(ch_proto_decode(type, bytes, scratch, &message));
+    return ch_proto_to_json(message, false, out);
 }

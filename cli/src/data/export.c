@@ -2,6 +2,7 @@
  * what is written is a snapshot. */
 #include <inttypes.h>
 
+#include "chassis/proto_transcode.h"
 #include "common/missing.h"
 #include "common/origin.h"
 #include "common/walk.h"
@@ -13,7 +14,7 @@ enum { STATE_S = 5, ENTITIES_A_TURN = 128 };
 
 struct exporting {
     struct cli_transfer t;
-    /* NULL for a managed export */
+    /* Of the present pass over a table. */
     struct base_status (*put)(struct exporting *e, const qry_entity *entity) CH_WAITS_SLOT;
     struct qry_exporter exporter;
     struct cli_source source;
@@ -25,7 +26,7 @@ struct exporting {
     bool needs_types;           /* it needs the column CLI_TYPES_COLUMN */
     uint64_t lost;              /* values that an import would not give back */
     const char *first_lost;
-    struct ch_object file;
+    struct ch_object file; /* without a path in a managed export */
 };
 
 /* ---- reading ---- */
@@ -54,6 +55,21 @@ static CH_WAITS struct base_status page_read(void *self, struct qry_page *page)
     return BASE_STATUS_OK;
 }
 
+static CH_WAITS struct base_status entity_put(struct exporting *e, ProtobufCBinaryData encoded)
+{
+    qry_entity *entity;
+
+    if (e->file.path && e->t.format == CLI_JSONL) {
+        BASE_TRY(ch_proto_transcode(&google__datastore__v1__entity__descriptor,
+                                    ch_bytes_of(encoded), &e->scratch, &e->file.buffer));
+        base_buf_put_u8(&e->file.buffer, '\n');
+        return ch_object_write(&e->file);
+    }
+    BASE_TRY(cli_walk_entity(encoded, &e->scratch, &entity));
+    return e->file.path ? e->put(e, entity)
+                        : qry_exporter_put(&e->exporter, entity, BASE_BYTES_EMPTY);
+}
+
 static CH_WAITS struct base_status page_put(void *self, struct qry_page *page)
 {
     struct exporting *e = self;
@@ -61,16 +77,12 @@ static CH_WAITS struct base_status page_put(void *self, struct qry_page *page)
     const struct cli_walk_page *batch = page->items;
 
     for (size_t i = 0; i < batch->count; i++) {
-        qry_entity *entity;
-
         if (i % ENTITIES_A_TURN == 0)
             ch_yield(); /* for the call that fetches the next page */
         base_arena_reset(&e->scratch);
-        BASE_TRY(cli_walk_entity(batch->entities[i], &e->scratch, &entity));
-        BASE_TRY(e->put ? e->put(e, entity)
-                        : qry_exporter_put(&e->exporter, entity, BASE_BYTES_EMPTY));
+        BASE_TRY(entity_put(e, batch->entities[i]));
     }
-    if (e->put) {
+    if (e->file.path) {
         run->done += batch->count;
         run->bytes = e->file.offset + e->file.buffer.len;
     }
@@ -112,8 +124,8 @@ static CH_WAITS struct base_status read_all(struct exporting *e, const char *wha
     e->t.run.done = 0;
     e->t.progress = (struct cli_progress){ e->t.db.cli->env, what, "entities" };
     e->exporter = (struct qry_exporter){ &e->t.run, e->t.selection, e, part_read };
-    return e->put ? qry_exporter_read(&e->exporter)
-                  : qry_exporter_write(&e->exporter, e->t.store, e->t.path);
+    return e->file.path ? qry_exporter_read(&e->exporter)
+                        : qry_exporter_write(&e->exporter, e->t.store, e->t.path);
 }
 
 /* ---- the snapshot ---- */
@@ -180,13 +192,6 @@ struct base_status cli_export_all(struct cli_transfer *t)
 }
 
 /* ---- one file ---- */
-
-static CH_WAITS struct base_status put_line(struct exporting *e, const qry_entity *entity)
-{
-    BASE_TRY(ch_proto_to_json(&entity->base, false, &e->file.buffer));
-    base_buf_put_u8(&e->file.buffer, '\n');
-    return ch_object_write(&e->file);
-}
 
 static struct base_status note_columns(struct exporting *e, const qry_entity *entity)
 {
@@ -265,7 +270,7 @@ static CH_WAITS struct base_status file_write(struct exporting *e)
     BASE_TRY(ch_object_write(&e->file));
     if (e->t.format == CLI_CSV)
         BASE_TRY(put_head(e));
-    e->put = e->t.format == CLI_CSV ? put_row : put_line;
+    e->put = put_row;
     BASE_TRY(read_all(e, "exporting"));
     if (e->lost)
         fprintf(stderr,
