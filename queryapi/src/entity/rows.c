@@ -94,6 +94,12 @@ size_t qry_ordered_len(struct base_bytes in)
     return 0;
 }
 
+bool qry_begins_with_statistic(struct base_bytes in)
+{
+    size_t len = base_bytes_starts_with(in, BASE_BYTES_LIT("__Stat_")) ? qry_ordered_len(in) : 0;
+    return len > 0 && memcmp(in.data + len - 4, "__", 2) == 0;
+}
+
 size_t qry_path_root_len(struct base_bytes path)
 {
     size_t kind = qry_ordered_len(path);

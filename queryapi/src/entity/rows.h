@@ -74,6 +74,8 @@ bool qry_value_decode(struct base_bytes plain, struct base_arena *arena,
 /* ---- row keys ---- */
 /* The length of the ordered string that `in` begins with, including its end mark; or 0. */
 size_t qry_ordered_len(struct base_bytes in);
+/* Whether `in` begins with the ordered form of a kind of statistics. */
+bool qry_begins_with_statistic(struct base_bytes in);
 void qry_put_entity_row(struct base_buf *out, const qry_key *key);
 /* Prefix of all rows of a space and namespace: 'E' ns, 'K' ns kind, 'P' ns kind property. */
 void qry_put_space(struct base_buf *out, enum qry_row_space space, struct base_bytes name_space);

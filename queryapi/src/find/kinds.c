@@ -114,10 +114,8 @@ static bool take_names(struct listing *l, struct base_bytes key)
     }
     base_buf_free(&name);
     base_buf_clear(&l->from);
-    struct base_bytes kind = base_bytes(rest.data, qry_ordered_len(rest));
-    l->own = !l->about->in_namespace && base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")) &&
-             memcmp(kind.data + kind.len - 4, "__", 2) == 0;
-    rest.len -= l->own ? kind.len : 0;
+    l->own = !l->about->in_namespace && qry_begins_with_statistic(rest);
+    rest.len -= l->own ? qry_ordered_len(rest) : 0;
     return good && base_prefix_end(base_bytes(key.data, key.len - rest.len), &l->from);
 }
 

@@ -7,8 +7,8 @@
 #include "server.h"
 
 enum {
-    SEEK_ROWS = 64, /* keys that cost about as much as a round trip */
-    GROWTH = 8,     /* of the limit, from one request to the next */
+    SEEK_ROWS = 256, /* keys that cost about as much as a round trip */
+    GROWTH = 8,      /* of the limit, from one request to the next */
     /* A page ends after so much work, even if it is empty: */
     PAGE_REQUESTS = 256,
     PAGE_MS = 500,
@@ -146,6 +146,7 @@ static CH_WAITS struct base_status read_more(struct qry_skip_scan *s, struct qry
                              .end =
                                  span_end.len && base_bytes_cmp(span_end, end) < 0 ? span_end : end,
                              .keys_only = !s->values,
+                             .no_timestamps = !s->values,
                              .bulk = exact || s->yield.rows > 0,
                              .limit = exact ? wanted : qry_yield_limit(s->yield, wanted) };
     struct txn_page read;

@@ -136,7 +136,7 @@ static struct base_status range_set(struct paging *p)
 static bool is_wanted(const struct paging *p, struct base_bytes path)
 {
     if (!p->kind.len)
-        return !base_bytes_starts_with(path, BASE_BYTES_LIT("__Stat_"));
+        return !qry_begins_with_statistic(path);
     for (size_t len = qry_path_root_len(path); len > 0 && len < path.len;
          len = qry_path_root_len(path))
         path = base_bytes(path.data + len, path.len - len);
@@ -261,7 +261,7 @@ static void account(const struct paging *p, struct qry_explained *explained, enu
     kind.name = ch_data_of(p->kind);
     query.kind = &kinds;
     query.n_kind = p->kind.len > 0;
-    explained->results = explained->rows_read = p->out.n_entities;
+    explained->results = explained->rows_read = explained->rows_scanned = p->out.n_entities;
     explained->entities_read = p->walk.keys_only ? 0 : p->out.n_entities;
     qry_explain_end(explained);
     qry_tally(explained, &query, NULL, code);

@@ -228,7 +228,7 @@ BED_TEST(a_walk_seeks_over_large_kinds_and_scans_a_dense_one)
     put(t, "p", "C", 4000, 4, "");
     t->store.scanned = 0;
     cr_assert_eq(walk_all(t, "p/", walk), 20);
-    cr_assert_lt(t->store.scanned, 400);
+    cr_assert_lt(t->store.scanned, 1000);
     walk.name_space = &BASE_BYTES_LIT("t1001");
     kind = BASE_BYTES_LIT("C");
     t->store.gets = 0;

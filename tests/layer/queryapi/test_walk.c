@@ -6,7 +6,9 @@
 
 typedef Strata__Queryapi__V1__Walk walk_proto;
 
-static const char *const spaces[] = { "", "a", "ab", "b" }, *const kinds[] = { "A", "B", "" };
+static const char *const spaces[] = { "", "a", "ab", "b" }, *const kinds[] = { "A",
+                                                                               "__Stat_of_ours",
+                                                                               "" };
 enum { COUNT = 16 }; /* two entities of each kind in each namespace */
 
 static CH_WAITS enum base_code ask(struct bed *t, walk_proto *walk, qry_read_options *options,
