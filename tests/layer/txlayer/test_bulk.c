@@ -1,5 +1,6 @@
 /* test_bulk.c: loaders that send rows faster than the data table takes them. */
 #include "calls.h"
+#include "chassis/background.h"
 #include "chassis/fault.h"
 #include "test.h"
 
@@ -129,5 +130,29 @@ static void walk_beyond_the_cache(void *arg)
 Test(bulk, a_walk_over_large_rows_does_not_empty_the_row_cache)
 {
     run(walk_beyond_the_cache, 1,
+        (const char *const[]){ "--cache-bytes=2MiB", "--sweep-every=10h", NULL });
+}
+
+static void get_in_background(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct base_arena arena = { 0 };
+    struct txn_key key = key_of("large00-00");
+    struct txn_value value;
+    uint64_t at;
+    walk(0, WALK_GETS, true); /* the later rows evict the first */
+    rest(5 * CH_S);
+    OK(txn_read_timestamp(client, "db", soon(), &at));
+    ch_background_begin();
+    size_t before = tablet_double_counts(world->tablet).rows_read;
+    for (int i = 0; i < 10; i++)
+        OK(txn_get(client, "db", at, &key, 1, soon(), &arena, &value, NULL));
+    cr_assert_geq(tablet_double_counts(world->tablet).rows_read - before, 10);
+    base_arena_free(&arena);
+}
+
+Test(bulk, a_background_get_of_a_snapshot_fills_no_cache)
+{
+    run(get_in_background, 1,
         (const char *const[]){ "--cache-bytes=2MiB", "--sweep-every=10h", NULL });
 }

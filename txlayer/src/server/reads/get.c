@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+#include "chassis/context.h"
+
 enum { CROWDED_RETRY_MS = 10 };
 enum { BULK_KEYS_MIN = 256 }; /* a get of so many keys is taken for a part of a long walk */
 enum { LARGE_KEYS_MIN = 16, LARGE_BYTES_MIN = 256 << 10, LARGE_EVICTS_ONE_IN = 32 };
@@ -44,7 +46,9 @@ static size_t budget_of(const struct txn__get *get)
 
 static bool is_bulk(const struct txn__get *get)
 {
-    return get->bulk || get->op->n_keys >= BULK_KEYS_MIN;
+    const struct ch_context *context = ch_context_current();
+    return get->bulk || get->op->n_keys >= BULK_KEYS_MIN ||
+           (get->op->timestamp && context && context->background.on);
 }
 
 /* A walk over large rows has too few keys in a get to count as bulk. If it exceeds the cache,
