@@ -142,7 +142,7 @@ void copy_pool_split(const struct copy *copy, size_t ranges, struct base_arena *
 static void reserved_omit(struct copy *copy, const struct copy_side *side, struct base_bytes kind,
                           struct base_arena *arena)
 {
-    if (base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")))
+    if (copy_is_reserved(kind) && base_bytes_starts_with(kind, BASE_BYTES_LIT("__Stat_")))
         return;
     const char *what = base_arena_printf(arena, "the reserved kind %s%s", cli_one_line(arena, kind),
                                          side->is_source ? "" : " of the target");
@@ -181,9 +181,13 @@ static CH_WAITS struct base_status page_fill(struct reading *r)
 
             BASE_TRY(cli_walk_entity(found.entities[i], &r->page->arena, &entity));
             struct base_bytes kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
+            struct base_bytes root = ch_bytes_of(entity->key->path[0]->kind);
+            /* A side that is read by queries without a kind hides these, so the other must too. */
+            bool hidden =
+                !r->walk.kind.len && base_bytes_starts_with(root, BASE_BYTES_LIT("__Stat_"));
 
-            if (copy_is_reserved(kind)) {
-                reserved_omit(r->copy, r->side, kind, &r->reply);
+            if (hidden || copy_is_reserved(kind)) {
+                reserved_omit(r->copy, r->side, hidden ? root : kind, &r->reply);
                 continue;
             }
             copy_entity_add(r->copy, r->query->set, entity, r->page);
