@@ -134,9 +134,10 @@ static CH_WAITS struct base_status catch_up(struct qry_request *request, struct 
     bool writes = read->in_transaction && !read->hold.read_only;
     enum qry_snapshot_rows rows = QRY_SNAPSHOT_UNKNOWN;
     uint64_t ready_at;
-    if (!state_of(definitions, b))
+    const struct qry_index *state = state_of(definitions, b);
+    if (!state)
         BASE_TRY(ch_level_needed(request->server->env, b->level, b->query));
-    if (!writes)
+    if (!writes && (!state || read->in_transaction || read->at_given_time))
         BASE_TRY(qry_check_small(qry_database_of(request), definitions, read->timestamp, &rows));
     if (rows == QRY_SNAPSHOT_EMPTY || (rows == QRY_SNAPSHOT_COMPLETE && read->at_given_time))
         return BASE_STATUS_OK;
@@ -144,7 +145,9 @@ static CH_WAITS struct base_status catch_up(struct qry_request *request, struct 
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "The %s were not indexed yet at this read_time. Query without one.",
                                 b->values);
-    BASE_TRY(begin(request, b));
+    if (!state ||
+        state->state != QRY_INDEX_BUILDING) /* to begin again would erase the checkpoint */
+        BASE_TRY(begin(request, b));
     BASE_TRY(wait_for(request, b, &ready_at));
     if (!read->in_transaction)
         read->timestamp = ready_at;
@@ -257,20 +260,30 @@ struct base_status qry_entries_to_build(const struct qry_server *server,
                                 out);
 }
 
-struct base_status qry_backfill_end(struct qry_request *request, const struct qry_index *backfill,
-                                    const char *failure)
+/* The walk and the commits beside it have rewritten every row that is not stale. The walk has ended
+ * at the letter behind the entities' rows, so that letter leads the position of this step. */
+struct base_status qry_backfill_clean(struct build *b, const struct qry_index *backfill, bool *done)
 {
-    const struct backfill *b = backfill_of(backfill->id);
-    struct ch_env *env = request->server->env;
-    if (!failure && b->extra == QRY_INNER_KEYS) {
-        /* The walk and the commits beside it have rewritten every row that is not stale. */
-        struct qry_run run = { { env, request->server->txn } };
-        BASE_TRY(
-            qry_run_end(&run, qry_repair_inner_keys(&run, request->database, backfill->since)));
+    struct qry_run run = { { b->request.server->env, b->request.server->txn } };
+    struct base_buf from = { 0 }, *next = &b->progress.next;
+    if (backfill->id != QRY_INNER_KEYS_INDEX)
+        return BASE_STATUS_OK;
+    base_buf_put(&from, next->data + 1, next->len - 1);
+    struct base_status status =
+        qry_run_end(&run, qry_repair_inner_keys(&run, b->database, backfill->since, &from));
+    if (!base_failed(status)) {
+        *done = from.len == 0;
+        next->len = 1;
+        base_buf_put_bytes(next, base_buf_bytes(&from));
+        qry_build_advance(b, 0);
     }
-    request->deadline = ch_in(env, QRY_BUILD_PAGE_S * CH_S);
-    ch_event(env, failure ? CH_LOG_WARN : CH_LOG_INFO, "the %s of %s %s%s", b->values,
-             request->database, failure ? "cannot be indexed: " : "are indexed",
-             failure ? failure : "");
-    return BASE_STATUS_OK;
+    base_buf_free(&from);
+    return status;
+}
+
+void qry_backfill_tell(const struct qry_request *request, uint64_t id, const char *failure)
+{
+    ch_event(request->server->env, failure ? CH_LOG_WARN : CH_LOG_INFO, "the %s of %s %s%s",
+             backfill_of(id)->values, request->database,
+             failure ? "cannot be indexed: " : "are indexed", failure ? failure : "");
 }

@@ -11,7 +11,8 @@
  *    then a sort order leaves out the users that lack them.
  * 3. A backup may be restored where 1.3.0 serves, which leaves the rows of inner keys incomplete
  *    and stale. So their backfill keeps its state in the version row, whose value 1.3.0 resets in
- *    every fill. And it ends by deleting the stale rows. */
+ *    every fill. And it ends by deleting the stale rows.
+ * 4. A backfill pauses while a composite index is built. */
 #ifndef QUERYAPI_BACKFILL_H
 #define QUERYAPI_BACKFILL_H
 
@@ -52,9 +53,11 @@ struct base_status qry_entries_to_build(const struct qry_server *server,
                                         const uint64_t *ids, size_t id_count,
                                         const qry_entity *entity, struct base_arena *arena,
                                         struct qry_entries *out) BASE_MUST_CHECK;
-/* Call it between a backfill's walk and the change of its state. It renews the request's deadline.
- * `failure` may be NULL. */
-struct base_status qry_backfill_end(struct qry_request *request, const struct qry_index *backfill,
-                                    const char *failure) CH_WAITS BASE_MUST_CHECK;
+/* Follows a walk that is *done, and deletes some stale rows if its backfill may have any. Clears
+ * *done while more are left. */
+struct base_status qry_backfill_clean(struct build *b, const struct qry_index *backfill,
+                                      bool *done) CH_WAITS BASE_MUST_CHECK;
+/* Records its end as an event. `failure` may be NULL. */
+void qry_backfill_tell(const struct qry_request *request, uint64_t id, const char *failure);
 
 #endif

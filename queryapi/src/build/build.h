@@ -49,8 +49,9 @@ struct build {
     uint64_t swept[QRY_INDEXES_MAX]; /* failed indexes whose entries are surely gone */
     size_t swept_count;
     struct qry_progress progress;
-    bool again;         /* more work was asked for since this try began */
-    struct build *next; /* of those under way here */
+    struct base_buf paused; /* the checkpoint of a backfill that has given way */
+    bool again;             /* more work was asked for since this try began */
+    struct build *next;     /* of those under way here */
 };
 
 /* ---- build.c: one walk ---- */

@@ -139,7 +139,7 @@ static CH_WAITS struct base_status end_build(struct build *b, struct qry_index i
     uint64_t id = index.id;
     struct ch_env *env = b->request.server->env;
     if (qry_is_backfill(id))
-        BASE_TRY(qry_backfill_end(&b->request, &index, failure));
+        qry_backfill_tell(&b->request, id, failure);
     else if (failure)
         ch_event(env, CH_LOG_WARN, "index %" PRIu64 " of %s cannot be built: %s", id, b->database,
                  failure);
@@ -159,10 +159,12 @@ static CH_WAITS struct base_status build_one(struct build *b, struct qry_index f
         const struct qry_index *index;
         b->progress.alone |= failure != NULL;
         BASE_TRY(qry_build_find(b, &first, &index));
-        if (!index)
+        if (!index || (qry_is_backfill(first.id) && choose(b) != index))
             return BASE_STATUS_OK;
         BASE_TRY(qry_builds_resume(b, index));
         BASE_TRY(qry_build_walk(b, index->kind, &done, &failure));
+        if (done)
+            BASE_TRY(qry_backfill_clean(b, &first, &done));
     }
     for (size_t i = 0; i < sharing->count; i++)
         BASE_TRY(end_build(
@@ -263,6 +265,7 @@ static void run(void *arg)
     *link = b->next;
     base_status_free(&b->progress.obstacle);
     base_buf_free(&b->progress.next);
+    base_buf_free(&b->paused);
     free(b->database);
     qry_definitions_drop(b->definitions);
     base_arena_free(&b->arena);

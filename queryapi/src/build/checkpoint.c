@@ -3,6 +3,7 @@
  * From feature level 4 on, the database's row in "builds" holds a checkpoint: the id of an index,
  * its `since` and the entities done (8 bytes each), and the row to go on from. From level 6 on,
  * each further index of the walk precedes that row as the byte 0, its id and its `since`. */
+#include "backfill.h"
 #include "base/codec.h"
 #include "build.h"
 #include "chassis/version.h"
@@ -34,26 +35,31 @@ static void share(struct qry_sharing *sharing, uint64_t id, uint64_t since)
     sharing->since[sharing->count++] = since;
 }
 
+static void encode(const struct qry_progress *progress, bool shared, struct base_buf *out)
+{
+    const struct qry_sharing *indexes = &progress->indexes;
+    base_buf_clear(out);
+    base_buf_put_be64(out, indexes->ids[0]);
+    base_buf_put_be64(out, indexes->since[0]);
+    base_buf_put_be64(out, progress->entities);
+    for (size_t i = 1; shared && i < indexes->count; i++) {
+        base_buf_put_u8(out, 0);
+        base_buf_put_be64(out, indexes->ids[i]);
+        base_buf_put_be64(out, indexes->since[i]);
+    }
+    base_buf_put_bytes(out, base_buf_bytes(&progress->next));
+}
+
 /* A checkpoint only saves work, so a failure to store it does not stop the build. */
 void qry_builds_checkpoint(struct build *b)
 {
     struct ch_env *env = b->request.server->env;
-    struct qry_progress *progress = &b->progress;
-    const struct qry_sharing *indexes = &progress->indexes;
     struct base_buf value = { 0 };
-    if (ch_cell_level(env) < 4 || ch_now(env) < progress->stored_at + CHECKPOINT_S * CH_S)
+    if (ch_cell_level(env) < 4 || ch_now(env) < b->progress.stored_at + CHECKPOINT_S * CH_S)
         return;
-    base_buf_put_be64(&value, indexes->ids[0]);
-    base_buf_put_be64(&value, indexes->since[0]);
-    base_buf_put_be64(&value, progress->entities);
-    for (size_t i = 1; i < indexes->count && ch_cell_level(env) >= 6; i++) {
-        base_buf_put_u8(&value, 0);
-        base_buf_put_be64(&value, indexes->ids[i]);
-        base_buf_put_be64(&value, indexes->since[i]);
-    }
-    base_buf_put_bytes(&value, base_buf_bytes(&progress->next));
+    encode(&b->progress, ch_cell_level(env) >= 6, &value);
     base_status_drop(qry_builds_write(&b->request, base_buf_bytes(&value)));
-    progress->stored_at = ch_now(env);
+    b->progress.stored_at = ch_now(env);
     base_buf_free(&value);
 }
 
@@ -66,7 +72,18 @@ static bool take_index(struct base_bytes *in, struct qry_sharing *sharing)
     return true;
 }
 
-/* *stored is all zero unless it is a checkpoint of this index. */
+/* All zero unless it is a checkpoint of this index. */
+static struct checkpoint decode(struct base_bytes in, const struct qry_index *index)
+{
+    struct checkpoint c = { .next = in };
+    bool good = take_index(&c.next, &c.indexes) && base_take_be64(&c.next, &c.entities);
+    while (good && c.next.len > 0 && c.next.data[0] == 0) {
+        c.next = base_bytes(c.next.data + 1, c.next.len - 1);
+        good = take_index(&c.next, &c.indexes);
+    }
+    return good && qry_sharing_has(&c.indexes, index) ? c : (struct checkpoint){ 0 };
+}
+
 static CH_WAITS struct base_status read_checkpoint(struct qry_request *request,
                                                    const struct qry_index *index,
                                                    struct checkpoint *stored)
@@ -74,14 +91,7 @@ static CH_WAITS struct base_status read_checkpoint(struct qry_request *request,
     struct txn_value note;
     uint64_t read_at;
     BASE_TRY(qry_builds_read(request, &note, &read_at));
-    struct checkpoint c = { .next = note.value };
-    bool good =
-        note.found && take_index(&c.next, &c.indexes) && base_take_be64(&c.next, &c.entities);
-    while (good && c.next.len > 0 && c.next.data[0] == 0) {
-        c.next = base_bytes(c.next.data + 1, c.next.len - 1);
-        good = take_index(&c.next, &c.indexes);
-    }
-    *stored = good && qry_sharing_has(&c.indexes, index) ? c : (struct checkpoint){ 0 };
+    *stored = decode(note.found ? note.value : BASE_BYTES_EMPTY, index);
     return BASE_STATUS_OK;
 }
 
@@ -128,7 +138,10 @@ struct base_status qry_builds_resume(struct build *b, const struct qry_index *in
     BASE_TRY(read_checkpoint(&b->request, index, &stored));
     ch_time now = ch_now(b->request.server->env);
     if (!qry_sharing_has(&progress->indexes, index)) {
-        move_to(progress, &(struct checkpoint){ 0 });
+        if (qry_is_backfill(progress->indexes.ids[0]) && index->id != QRY_INNER_KEYS_INDEX)
+            encode(progress, false, &b->paused);
+        struct checkpoint paused = decode(base_buf_bytes(&b->paused), index);
+        move_to(progress, &paused);
         progress->alone = false;
         progress->stored_at = now;
         progress->joinable_until = now + JOIN_S * CH_S;

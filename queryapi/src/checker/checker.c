@@ -545,19 +545,23 @@ static CH_WAITS struct base_status repair_inner_page(struct checker *c, struct b
                            : BASE_STATUS_OK;
 }
 
-struct base_status qry_repair_inner_keys(struct qry_run *run, const char *database, uint64_t until)
+struct base_status qry_repair_inner_keys(struct qry_run *run, const char *database, uint64_t until,
+                                         struct base_buf *from)
 {
-    static const uint8_t spaces[] = { QRY_ROWS_COMPOSITE, QRY_ROWS_PROPERTY };
+    enum { PAGES = 32 };
     const struct qry_check check = { run, database, .repair = true };
     struct qry_check_totals totals;
-    struct base_buf from = { 0 };
     struct checker *c = checker_new(&check, &totals, run->cluster.env);
     struct qry_database d = database_of(c, &c->scratch);
     struct base_status status = qry_definitions_read(d.txn, d.name, 0, d.deadline, &c->definitions);
-    for (size_t i = 0; i < sizeof(spaces); i++)
-        for (base_buf_set(&from, base_bytes(&spaces[i], 1)); from.len && !base_failed(status);)
-            status = repair_inner_page(c, &from, until);
-    base_buf_free(&from);
+    if (!from->len)
+        base_buf_put_u8(from, QRY_ROWS_COMPOSITE);
+    for (int i = 0; i < PAGES && from->len && !base_failed(status); i++) {
+        bool composite = from->data[0] == QRY_ROWS_COMPOSITE;
+        status = repair_inner_page(c, from, until);
+        if (composite && !from->len)
+            base_buf_put_u8(from, QRY_ROWS_PROPERTY);
+    }
     checker_free(c);
     return status;
 }

@@ -12,9 +12,10 @@ struct base_status qry_check_small(struct qry_database d, struct qry_definitions
                                    uint64_t timestamp,
                                    enum qry_snapshot_rows *rows) CH_WAITS BASE_MUST_CHECK;
 
-/* Deletes the stray rows among those of inner keys that were last written up to `until`. It holds
- * no snapshot. ABORTED: clients keep writing the entity of one. */
-struct base_status qry_repair_inner_keys(struct qry_run *run, const char *database,
-                                         uint64_t until) CH_WAITS BASE_MUST_CHECK;
+/* Deletes the stray rows among those of inner keys that were last written up to `until`. It reads
+ * some pages, and moves *from, which is empty at the beginning and at the end. It holds no
+ * snapshot. ABORTED: clients keep writing the entity of one. */
+struct base_status qry_repair_inner_keys(struct qry_run *run, const char *database, uint64_t until,
+                                         struct base_buf *from) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -2,6 +2,7 @@
  * feature level 6, and no query answers from incomplete or stale rows. */
 #include "bed.h"
 #include "build/backfill.h"
+#include "chassis/fault.h"
 #include "chassis/version.h"
 #include "queryapi/checker.h"
 #include "queryapi/fill.h"
@@ -258,6 +259,28 @@ BED_TEST(writes_and_checks_go_on_during_the_backfill)
     cr_assert_gt(steps, 5, "%d", steps);
     cr_assert_eq(repaired(t), 0);
     cr_assert_eq(run(t, TO_1_BY_N, "")->n_entity_results, ENTITIES);
+}
+
+BED_TEST(the_backfill_pauses_for_a_new_index_and_keeps_its_place)
+{
+    enum { ENTITIES = 200 };
+    for (int i = 0; i < ENTITIES; i++)
+        put(t, TEXT("%d", i), "'v':" TO(1));
+    level(t, "6");
+    ((struct qry_config *)t->server->config)->statistics_every = 0;
+    OK(ch_fault_set(t->server->env, "queryapi.small_pages", "fail"));
+    t->store.scan_us = 2000000;
+    bed_fails(t, RUN_QUERY, BASE_DEADLINE_EXCEEDED, "", GQL, TO_1, "");
+    bed_call(
+        t, LOAD_INDEXES, "{'yaml':'%s'}",
+        bed_base64(t, ch_data_str("indexes: [{kind: L, properties: [{name: a}, {name: b}]}]")));
+    cr_assert_eq(state(t, "p/"), QRY_INDEX_BUILDING);
+    t->store.scan_us = 0;
+    t->store.looks_max = 3; /* so the search for stale rows takes several steps */
+    size_t left = ENTITIES - rows(t, "P");
+    uint64_t commits = t->store.commits_done;
+    cr_assert_eq(run(t, TO_1, "")->n_entity_results, ENTITIES);
+    cr_assert_lt(t->store.commits_done - commits, left / 3 + 8);
 }
 
 /* ---- limits ---- */
