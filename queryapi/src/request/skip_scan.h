@@ -1,8 +1,8 @@
 /* skip_scan.h: reads the same ranges of rows in every namespace, such as those of one kind.
  *
- * A round trip to the txlayer costs as much as hundreds of keys. So the scan reads through short gaps
- * between the rows that it wants, and seeks over long ones. The size of each request follows from
- * what the last one brought. */
+ * A round trip to the txlayer costs as much as hundreds of keys. So the scan reads through short
+ * gaps between the rows that it wants, and seeks over long ones. The size of each request follows
+ * from what the last one brought. */
 #ifndef QUERYAPI_SKIP_SCAN_H
 #define QUERYAPI_SKIP_SCAN_H
 

@@ -183,7 +183,7 @@ static bool rows_switch(struct paging *p, const struct qry_kind_page *page, size
                         size_t bytes)
 {
     size_t read = 0;
-    if (!p->kind.len || p->walk.keys_only || count == 0)
+    if (!p->kind.len || p->walk.keys_only)
         return false;
     if (p->walk.kind_count) {
         p->walk.kind_count = count < DENSE_ROWS_MIN || p->was_sparse;
@@ -216,8 +216,14 @@ static CH_WAITS struct base_status page_make(struct paging *p)
     if (at == count && !scanned->more)
         return BASE_STATUS_OK;
     struct base_bytes next = at < count ? scanned->rows[at].key : scanned->next, name_space;
-    if (rows_switch(p, &page, at, bytes))
+    struct base_bytes position = base_bytes(next.data + 1, next.len - 1);
+    if (at > 0 && rows_switch(p, &page, at, bytes)) {
         BASE_TRY(row_behind(p, ch_data_of(position_of(&page, at - 1)), &name_space, &next));
+    } else if (at == 0 && p->kind.len && !p->walk.kind_count && qry_ordered_len(position)) {
+        p->walk.kind_count = 1; /* the page had only tombstones, which may be of another kind */
+        BASE_TRY(row_behind(p, ch_data_of(position), &name_space, &next));
+        next.len--; /* that position has not been read */
+    }
     p->out.cursor = cursor_make(p, next);
     return BASE_STATUS_OK;
 }

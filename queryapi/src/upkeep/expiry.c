@@ -134,6 +134,34 @@ static CH_WAITS struct base_status expire_rows(struct qry_expiry *x, const struc
     return BASE_STATUS_OK;
 }
 
+/* Moves a scan past what has failed. If it read beyond its spans, it first tries without that.
+ * Between two namespaces, the index of kinds tells where the next one begins. */
+static CH_WAITS struct base_status pass_failure(struct qry_expiry *x, struct qry_skip_scan *scan,
+                                                bool was_wide, bool *more)
+{
+    struct qry_request *request = &x->round->request;
+    struct base_bytes end = qry_skip_scan_span_end(scan, request->arena);
+    struct txn_page page = { .more = true };
+    scan->yield = (struct qry_yield){ 0 };
+    if (end.len && !was_wide)
+        base_buf_set(&scan->at, end);
+    if (end.len)
+        return BASE_STATUS_OK;
+    struct txn_scan kinds = { .end = BASE_BYTES_LIT("L"), .keys_only = true, .limit = 1 };
+    uint8_t *start = base_arena_memdup(request->arena, scan->at.data, scan->at.len);
+    start[0] = QRY_ROWS_KIND;
+    kinds.start = base_bytes(start, scan->at.len);
+    for (; page.more && page.count == 0; txn_scan_advance(&kinds, &page))
+        BASE_TRY(txn_scan(request->server->txn, request->database, 0, &kinds, request->deadline,
+                          request->arena, &page));
+    struct base_bytes row = page.count ? page.rows[0].key : kinds.end;
+    size_t name_space = qry_ordered_len(base_bytes(row.data + 1, row.len - 1));
+    scan->at.len = 1;
+    base_buf_put(&scan->at, row.data + 1, name_space);
+    *more = name_space > 0;
+    return BASE_STATUS_OK;
+}
+
 /* Takes as many rows as the haste and the memory allow. The scan stays before them unless they are
  * done. *more: it has not ended. */
 static CH_WAITS struct base_status expire_page(struct qry_expiry *x, struct qry_skip_scan *scan,
@@ -154,9 +182,7 @@ static CH_WAITS struct base_status expire_page(struct qry_expiry *x, struct qry_
     if (!base_failed(status))
         return status;
     BASE_TRY(qry_expiry_judge(x, status));
-    base_buf_set(&scan->at, qry_skip_scan_span_end(scan, request->arena));
-    *more = scan->at.len > 0;
-    return BASE_STATUS_OK;
+    return pass_failure(x, scan, page.count == 0 && scan->yield.seeks > 1, more);
 }
 
 /* Moves the scan to the round's place. False: there is none. */
@@ -294,7 +320,8 @@ static CH_WAITS struct base_status walk(struct qry_expiry *x)
             round->until = MAX(round->until, turn_end);
     } while (more && !base_failed(status) && !x->stale && qry_round_rest(round));
     w.next_us = base_failed(status) || base_failed(x->skipped) ? 0 : (uint64_t)x->next_us;
-    w.row = more ? base_buf_bytes(&scan.at) : BASE_BYTES_EMPTY;
+    w.row = more && (!base_failed(status) || qry_is_transient(&status)) ? base_buf_bytes(&scan.at)
+                                                                        : BASE_BYTES_EMPTY;
     round->unfinished |= w.row.len > 0;
     walk_store(round, &w);
     base_buf_free(&scan.at);

@@ -158,6 +158,18 @@ BED_TEST(each_entity_of_a_page_has_the_policy_of_its_kind)
     cr_assert_eq(count(t, "p", "E"), 'B');
 }
 
+BED_TEST(a_damaged_index_does_not_stop_expiry_in_later_namespaces)
+{
+    begin(t, "6");
+    policy_set(t, "p", "B", 0);
+    pass(t, 70); /* so no walk over the entities is due */
+    put(t, "p", "A", 10, 10, "'damaged':{'nullValue':null}");
+    put(t, "p", "B", 20, 20, PROPERTIES);
+    t->store.damaged = "damaged";
+    pass(t, 400);
+    cr_assert_eq(count(t, "p", "E"), 10);
+}
+
 /* ---- the walk itself ---- */
 
 /* Checks that the entities ascend, and that each has its own value. Returns their number. */

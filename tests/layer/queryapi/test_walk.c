@@ -112,6 +112,31 @@ BED_TEST(a_walk_loses_nothing_where_its_kind_turns_dense_or_sparse)
     base_buf_free(&wanted);
 }
 
+BED_TEST(a_dense_walk_does_not_read_the_tombstones_of_another_kind)
+{
+    walk_proto walk = STRATA__QUERYAPI__V1__WALK__INIT;
+    struct base_buf wanted = { 0 };
+    for (int id = 1; id <= 800; id++) {
+        const char *kind = id <= 150 ? "A" : "B";
+        ProtobufCBinaryData position = put(t, "", kind, id);
+        if (id <= 60 || (id > 100 && id <= 150))
+            base_buf_put_bytes(&wanted, ch_bytes_of(position));
+        else
+            bed_call(t, COMMIT,
+                     "{'mode':'NON_TRANSACTIONAL','mutations':[{'delete':{'path':[{'kind':'%s','id'"
+                     ":%d}]}}]}",
+                     kind, id);
+    }
+    walk.kind = ch_data_str("A");
+    walk.limit = 20;
+    for (t->store.looks_max = 20; t->store.looks_max <= 40; t->store.looks_max++) {
+        t->store.scans = 0;
+        cr_assert(base_bytes_eq(found_by(t, walk, NULL), base_buf_bytes(&wanted)));
+        cr_assert_lt(t->store.scans, 25);
+    }
+    base_buf_free(&wanted);
+}
+
 BED_TEST(a_walk_refuses_transactions_and_rows_that_are_no_entities)
 {
     qry_run_query_request *in = bed_request(t, RUN_QUERY, "{'readOptions':{'newTransaction':{}}}");

@@ -366,6 +366,12 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
                 page->next = next_after(arena, scan, page->rows[page->count - 1].key);
                 break;
             }
+            if (store->damaged &&
+                memmem(key.data, key.len, store->damaged, strlen(store->damaged))) {
+                base_buf_free(&start);
+                base_buf_free(&end);
+                return base_status_make(BASE_DATA_LOSS, "a block is damaged");
+            }
             if (page->count == cap) {
                 cap = cap ? cap * 2 : 16;
                 struct txn_row *grown = BASE_NEW_ARRAY(arena, struct txn_row, cap);

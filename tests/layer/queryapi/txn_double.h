@@ -29,6 +29,7 @@ struct double_store {
     unsigned timeout_every; /* every n-th scan of a client's database times out; 0: none */
     unsigned client_scans;  /* for that */
     const char *lost;       /* not NULL: scans of this database fail */
+    const char *damaged;    /* not NULL: a scan fails if it finds a key that contains this */
     bool full;              /* the disks are full (invariant A4 of the txlayer) */
     bool only_scans;        /* no further row comes along with a scan, as from version 1.1.0 */
     struct double_hold {
