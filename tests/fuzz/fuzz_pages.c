@@ -3,7 +3,7 @@
 #include "client/packed.h"
 #include "client/page.h"
 #include "fuzz.h"
-#include "tablet/run.h"
+#include "base/run.h"
 
 enum { ROWS_MAX = 8 };
 
@@ -79,8 +79,8 @@ static void scan_reply_put(struct base_buf *out)
     if (fuzz_below(3) == 0) {
         struct base_buf run = { 0 };
         for (; reply.count < page.count; reply.count++)
-            tab_run_put(&run, &(struct tab_run_row){ reply.count, some_bytes(1), some_bytes(0),
-                                                     (int64_t)fuzz_next() });
+            base_run_put(&run, &(struct base_run_row){ reply.count, some_bytes(1), some_bytes(0),
+                                                       (int64_t)fuzz_next() });
         reply.run = ch_data_of(base_buf_keep(&arena, &run));
     }
     txn__page_to_reply(&page, reply.run.len || fuzz_below(4), &reply);

@@ -47,7 +47,7 @@ struct tab_run_read {
     size_t skipped_max; /* rows without such a cell, after which the part ends; 0: no limit */
 };
 struct tab_run {
-    struct base_bytes rows; /* tablet/run.h; nobody has checked the bytes */
+    struct base_bytes rows; /* base/run.h; nobody has checked the bytes */
     size_t count, skipped;
     struct base_bytes next; /* as in a tab_count */
 };

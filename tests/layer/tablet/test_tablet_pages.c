@@ -5,7 +5,7 @@
 #include "client/packed.h"
 #include "client/snapshot_plain.h"
 #include "placing/story.h"
-#include "tablet/run.h"
+#include "base/run.h"
 #include "tablet/snapshot.h"
 
 enum { KEYS = 400, COLUMNS = 2, TIMES = 3, READERS = 8, READS = 60 };
@@ -255,8 +255,8 @@ static CH_WAITS size_t check_run(struct tab_snapshot_read read)
         return 0;
     cr_assert((!read.rows_max || run.count <= read.rows_max) &&
               (!got.as.skipped_max || run.skipped <= got.as.skipped_max));
-    for (struct tab_run_row row = { 0 }; run.rows.len;) {
-        cr_assert(tab_run_take(&run.rows, &row) && row.shared <= key.len);
+    for (struct base_run_row row = { 0 }; run.rows.len;) {
+        cr_assert(base_run_take(&run.rows, &row) && row.shared <= key.len);
         key.len = row.shared;
         base_buf_put_bytes(&key, row.rest);
         show_cell(&got, base_buf_bytes(&key), row.value, row.timestamp_us);

@@ -9,7 +9,7 @@
 #include "chassis/sim.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet/drop.h"
-#include "tablet/run.h"
+#include "base/run.h"
 #include "tablet_double_store.h"
 #include "tablet_double_versions.h"
 
@@ -472,11 +472,11 @@ static bool add_to_run(void *self, const struct tab_row *row)
     size_t from = wanted->key_skip, cut = MIN(wanted->value_skip, cell->value.len);
     while (from < MIN(key.len, maker->last.len) && key.data[from] == maker->last.data[from])
         from++;
-    const struct tab_run_row out = { from - wanted->key_skip,
-                                     { key.data + from, key.len - from },
-                                     { cell->value.data + cut, cell->value.len - cut },
-                                     wanted->no_timestamps ? 0 : cell->timestamp_us };
-    tab_run_put(&maker->rows, &out);
+    const struct base_run_row out = { from - wanted->key_skip,
+                                      { key.data + from, key.len - from },
+                                      { cell->value.data + cut, cell->value.len - cut },
+                                      wanted->no_timestamps ? 0 : cell->timestamp_us };
+    base_run_put(&maker->rows, &out);
     maker->last = key;
     maker->bytes += key.len + out.value.len;
     run->count++;

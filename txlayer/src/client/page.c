@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "base/codec.h"
-#include "tablet/run.h"
+#include "base/run.h"
 
 enum { NOT_FOUND, FOUND, UNREAD, MAPPED_HEAD_MAX = 16 };
 enum { RUN_TIMESTAMP_SCALE = 1000, RUN_KEYS_BYTES = 16 << 10 }; /* that are allocated at once */
@@ -84,8 +84,8 @@ static bool unpack_run(struct base_bytes run, struct base_arena *arena, struct t
     size_t len = 0, room = 0; /* of the last key, and behind it */
     for (size_t i = 0; i < page->count; i++) {
         const uint8_t *last = key;
-        struct tab_run_row row;
-        if (!tab_run_take(&run, &row) || row.shared > len ||
+        struct base_run_row row;
+        if (!base_run_take(&run, &row) || row.shared > len ||
             row.shared + row.rest.len > TXN_KEY_MAX)
             return false;
         key += len;

@@ -14,7 +14,7 @@
 #include "client/packed.h"
 #include "data.h"
 #include "engine/alike.h"
-#include "tablet/run.h"
+#include "base/run.h"
 
 enum {
     CALL_BYTES_MAX = 2 * TAB_PAGE_BYTES_MAX,
@@ -145,11 +145,11 @@ static bool put_cell(struct page *page, const struct tab_cursor *cursor,
         page->bytes = page->rows.len;
     } else if (first && !cell->qualifier.len && skip <= row.len) {
         size_t from = MAX(skip, page->shared), cut = MIN(cell->value.len, page->read->value_skip);
-        const struct tab_run_row out = { from - skip,
-                                         { row.data + from, row.len - from },
-                                         { cell->value.data + cut, cell->value.len - cut },
-                                         page->read->no_timestamps ? 0 : cell->timestamp_us };
-        tab_run_put(&page->rows, &out);
+        const struct base_run_row out = { from - skip,
+                                          { row.data + from, row.len - from },
+                                          { cell->value.data + cut, cell->value.len - cut },
+                                          page->read->no_timestamps ? 0 : cell->timestamp_us };
+        base_run_put(&page->rows, &out);
         page->shared = row.len;
         page->bytes += row.len + out.value.len;
     } else {

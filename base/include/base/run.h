@@ -1,24 +1,24 @@
-/* tablet/run.h: a run is a byte string of rows with one cell each, with prefix-compressed keys. The
+/* base/run.h: a run is a byte string of rows with one cell each, with prefix-compressed keys. The
  * format is public, so that a server can pass a run on to its own client without reading it.
  *
  *   row = four varints (shared, length of rest, length of value, timestamp), rest, value
  *
  * A key is `shared` bytes of the key before, and then `rest`. No function here waits. */
-#ifndef TABLET_RUN_H
-#define TABLET_RUN_H
+#ifndef BASE_RUN_H
+#define BASE_RUN_H
 
 #include "base/codec.h"
 
-enum { TAB_RUN_HEAD_MAX = 40 };
+enum { BASE_RUN_HEAD_MAX = 40 };
 
-struct tab_run_row {
+struct base_run_row {
     size_t shared;
     struct base_bytes rest, value;
     int64_t timestamp_us;
 };
 
 /* A varint of base/codec.h, without a call. */
-static inline uint8_t *tab_run_put_number(uint8_t *at, uint64_t number)
+static inline uint8_t *base_run_put_number(uint8_t *at, uint64_t number)
 {
     for (; number >= 0x80; number >>= 7)
         *at++ = (uint8_t)(number | 0x80);
@@ -26,15 +26,15 @@ static inline uint8_t *tab_run_put_number(uint8_t *at, uint64_t number)
     return at + 1;
 }
 
-static inline void tab_run_put(struct base_buf *run, const struct tab_run_row *row)
+static inline void base_run_put(struct base_buf *run, const struct base_run_row *row)
 {
-    size_t most = TAB_RUN_HEAD_MAX + row->rest.len + row->value.len;
+    size_t most = BASE_RUN_HEAD_MAX + row->rest.len + row->value.len;
     if (run->cap - run->len < most)
         base_buf_reserve(run, most);
-    uint8_t *at = tab_run_put_number(run->data + run->len, row->shared);
-    at = tab_run_put_number(at, row->rest.len);
-    at = tab_run_put_number(at, row->value.len);
-    at = tab_run_put_number(at, (uint64_t)row->timestamp_us);
+    uint8_t *at = base_run_put_number(run->data + run->len, row->shared);
+    at = base_run_put_number(at, row->rest.len);
+    at = base_run_put_number(at, row->value.len);
+    at = base_run_put_number(at, (uint64_t)row->timestamp_us);
     if (row->rest.len)
         memcpy(at, row->rest.data, row->rest.len);
     if (row->value.len)
@@ -44,7 +44,7 @@ static inline void tab_run_put(struct base_buf *run, const struct tab_run_row *r
 
 /* Takes the first row, which borrows the bytes. The caller checks `shared`. False: it is
  * malformed. */
-static inline bool tab_run_take(struct base_bytes *run, struct tab_run_row *row)
+static inline bool base_run_take(struct base_bytes *run, struct base_run_row *row)
 {
     uint64_t shared, rest, value, timestamp;
     const uint8_t *head = run->data;
@@ -60,7 +60,7 @@ static inline bool tab_run_take(struct base_bytes *run, struct tab_run_row *row)
     }
     if (rest > run->len || value > run->len - rest)
         return false;
-    *row = (struct tab_run_row){
+    *row = (struct base_run_row){
         shared, { run->data, rest }, { run->data + rest, value }, (int64_t)timestamp
     };
     *run = base_bytes(run->data + rest + value, run->len - rest - value);
