@@ -102,7 +102,7 @@ static CH_WAITS struct base_status wait_for(struct qry_request *request, const s
         const struct qry_index *state = state_of(definitions, b);
         bool building = state && state->state == QRY_INDEX_BUILDING;
         if (!state)
-            status = base_status_make(BASE_ABORTED, "the database has been replaced");
+            status = base_status_make(BASE_ABORTED, "the database has been deleted or replaced");
         else if (state->state == QRY_INDEX_FAILED)
             status = base_status_make(BASE_FAILED_PRECONDITION,
                                       "the stored %s cannot be indexed: %.*s. Change that "

@@ -106,6 +106,7 @@ static struct base_status add_entries(const struct walk *walk, struct batch *bat
     batch->entity_bytes += batch->values[i].value.len;
     base_arena_reset(arena);
     (void)base_arena_alloc(arena, 1); /* after a large first chunk, the next would be large too */
+    batch->key = NULL;
     status = qry_stored_entity(&stored, arena, &entity);
     if (!base_failed(status)) {
         batch->key = entity->key;
@@ -185,8 +186,13 @@ static struct base_status judge(struct walk *walk, const struct batch *batch,
 {
     bool too_much = status.code == BASE_RESOURCE_EXHAUSTED || /* to read, to write, at once */
                     status.code == BASE_INVALID_ARGUMENT;
-    if (batch->blamed)
+    if (batch->blamed) {
+        struct base_bytes name_space =
+            batch->key ? qry_name_space_of(batch->key) : BASE_BYTES_EMPTY;
+        if (name_space.len)
+            status = base_status_wrap(status, "in the namespace %.*s", BASE_FMT(name_space));
         walk->failure = base_arena_strdup(&walk->b->arena, base_status_text(&status));
+    }
     if (walk->failure || walk->stale)
         return status;
     if (too_much && (batch->count > 1 || batch->page_bytes > 0)) {

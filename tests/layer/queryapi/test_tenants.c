@@ -320,6 +320,7 @@ BED_TEST(only_the_index_that_exceeds_a_limit_fails)
     OK(ch_fault_set(t->server->env, "queryapi.build", "off"));
     pass(t, 30);
     cr_assert_str_eq(states(t), "rfr");
+    cr_assert(strstr(bed_json(t, bed_call(t, LIST_INDEXES, "{}")), "in the namespace z"));
     cr_assert_eq(count(t, "p", "C"), 2 * 301);
 }
 
