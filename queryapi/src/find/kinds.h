@@ -1,6 +1,6 @@
 /* kinds.h: queries about the data itself: which namespaces, kinds and properties there are
  * (__namespace__, __kind__, __property__). The names are in the index rows, so the search jumps
- * from one to the next and costs a read each, however many entities there are. */
+ * from one to the next and costs at most a read each, however many entities there are. */
 #ifndef QUERYAPI_KINDS_H
 #define QUERYAPI_KINDS_H
 

@@ -74,4 +74,9 @@ module.exports = async (secured, local) => {
     assert.match(await copier('datastore', secured, target, 'kinds').run(0, '--namespace', 'm'), new RegExp(` ${TENANTS} entities written`));
     assert(target.calls.RunQuery + target.calls.Commit < 10, JSON.stringify(target.calls));
   });
+  await check('a kind that only one side would show is named, and is no difference', async () => {
+    for (const side of [secured, local]) await commit(side, 'kinds', [upsert(keyOf('__Stat_ours', 1, 'm'), {})]);
+    target.oldFrom = 0;
+    assert.match(await copier('datastore', secured, target, 'kinds').run(0, '--namespace', 'm', '--verify'), /not compared: .*__Stat_ours/);
+  });
 };

@@ -283,6 +283,22 @@ BED_TEST(the_backfill_pauses_for_a_new_index_and_keeps_its_place)
     cr_assert_lt(t->store.commits_done - commits, left / 3 + 8);
 }
 
+BED_TEST(a_query_that_joins_the_wait_does_not_overwrite_the_checkpoint)
+{
+    put(t, "a", "'v':" TO(1));
+    level(t, "6");
+    ((struct qry_config *)t->server->config)->statistics_every = 0;
+    OK(ch_fault_set(t->server->env, "queryapi.build", "fail"));
+    struct txn_page notes[2];
+    for (int i = 0; i < 2; i++) {
+        bed_fails(t, RUN_QUERY, BASE_DEADLINE_EXCEEDED, "", GQL, TO_1, "");
+        OK(txn_scan(t->server->txn, "builds", 0, &(struct txn_scan){ BASE_BYTES_LIT("p") },
+                    CH_NEVER, &t->arena, &notes[i]));
+        cr_assert_eq(notes[i].count, 1);
+    }
+    cr_assert_eq(notes[0].rows->timestamp, notes[1].rows->timestamp);
+}
+
 /* ---- limits ---- */
 
 BED_TEST(inner_keys_count_towards_no_limit)
