@@ -244,8 +244,10 @@ void growth_check(const char *name, const struct shape *shape)
 {
     CH_FIBER_ENTRY();
     struct run runs[2] = { { shape, ROUNDS }, { shape, 10 * ROUNDS } };
-    for (run = runs; run < runs + 2; run++)
+    for (int i = 0; i < 2; i++) {
+        run = &runs[i];
         bed_run(story);
+    }
     run = NULL;
     bool bounded = is_bounded(name, "filling", LINEAR, runs[0].filling, runs[1].filling);
     for (size_t i = 0; i < REQUESTS_MAX && shape->requests[i].text; i++)
