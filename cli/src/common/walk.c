@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/search.h"
 #include "queryapi/path.h"
 #include "strata/queryapi/v1/results.pb-c.h"
 #include "strata/queryapi/v1/walk.pb-c.h"
@@ -222,17 +223,7 @@ struct base_status cli_source_names(struct cli_source *source, struct base_bytes
 
 size_t cli_names_seek(struct qry_names names, struct base_bytes name)
 {
-    size_t low = 0, high = names.count;
-
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (base_bytes_cmp(names.names[middle], name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return BASE_SEARCH(i, names.count, base_bytes_cmp(names.names[i], name) < 0);
 }
 
 /* ---- walks ---- */

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "base/search.h"
 #include "chassis/background.h"
 #include "server.h"
 
@@ -48,15 +49,8 @@ static size_t head_len(struct base_bytes key)
 /* The first span that ends behind `rest`, or NULL. */
 static const struct qry_span *span_from(const struct qry_skip_scan *s, struct base_bytes rest)
 {
-    size_t low = 0, high = s->span_count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (base_bytes_cmp(s->spans[middle].end, rest) <= 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < s->span_count ? &s->spans[low] : NULL;
+    size_t at = BASE_SEARCH(i, s->span_count, base_bytes_cmp(s->spans[i].end, rest) <= 0);
+    return at < s->span_count ? &s->spans[at] : NULL;
 }
 
 /* Returns whether `key` is outside the spans. Then *to is where the next wanted row may be. */
