@@ -30,7 +30,7 @@ struct qry_skip_scan {
     const struct base_bytes *name_space; /* NULL: all */
     const struct qry_span *spans;        /* ascending */
     size_t span_count;                   /* 0: all rows */
-    bool values;                         /* only for all rows */
+    bool values;                         /* and timestamps; only for all rows */
     struct base_buf at; /* earlier rows are left out. The owner may set it, and frees it. */
     struct qry_yield yield;
     struct base_bytes end; /* empty, or the row from which on all are left out */
