@@ -7,6 +7,13 @@
 
 #define COMMIT_MODE(name) GOOGLE__DATASTORE__V1__COMMIT_REQUEST__MODE__##name
 
+/* What the txlayer may hold for the commit's locker. */
+enum qry_locks {
+    QRY_LOCKS_OF_READS, /* only the locks of the transaction's reads */
+    QRY_LOCKS_TAKEN,    /* also locks that this request has taken */
+    QRY_LOCKS_RETURNED, /* nothing, because it has judged the last try */
+};
+
 struct qry_committing {
     struct qry_request *request;
     qry_commit_request *in;
@@ -18,19 +25,17 @@ struct qry_committing {
     uint64_t happened_at;       /* not 0: it has happened, only the reply is missing */
     uint64_t request_us;
     struct txn_locker locker;
-    bool locked;        /* the txlayer may have locks that this request has taken */
-    uint64_t locked_at; /* not 0: a lock or a refresh has given this timestamp for the next read */
-    bool locked_out;    /* by a lock that was held for too long */
-    bool repeated;      /* the client has sent it before */
-    bool sent;          /* the txlayer has judged the last try, and taken the locks back */
+    enum qry_locks locks;
+    uint64_t locked_at;        /* the timestamp that the locks give for the next read; 0: any */
+    bool repeated;             /* the client has sent it before */
+    struct base_status status; /* of the last step */
     struct qry_definitions *definitions;
     uint64_t read_at, committed_at;
     size_t index_updates;
     int64_t grown;        /* bytes of rows that the database gains */
     struct txn_key *keys; /* of the changes, then the version row, then any fence */
     struct txn_value *values;
-    bool has_values;         /* the next try need not read them */
-    struct txn_guess *guess; /* NULL: they were read */
+    size_t key_count;
     struct txn_write *writes;
     size_t write_count, write_cap;
     bool expires_unindexed; /* some try has written such an entity (upkeep.h) */
@@ -38,12 +43,10 @@ struct qry_committing {
 
 /* Checks the mutations and lays them out, before the first try. */
 struct base_status qry_attempts_prepare(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
-struct base_status qry_attempt(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
-/* Tries until the outcome is final. `conflicts`: of earlier tries. */
-struct base_status qry_attempt_all(struct qry_committing *c,
-                                   int conflicts) CH_WAITS BASE_MUST_CHECK;
-/* The same outside a transaction, where the first try may guess. */
-struct base_status qry_attempt_alone(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
+/* Runs steps (steps.h) until the outcome is final. */
+struct base_status qry_attempt_all(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
+/* writes.c: applies the mutations to the old entities, and fills c->writes. */
+struct base_status qry_writes_make(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
 
 /* Whether a commit that has failed so may have happened. */
 bool qry_is_unknown(enum base_code code);

@@ -71,17 +71,6 @@ static CH_WAITS qry_commit_reply *make_reply(struct qry_committing *c)
 
 /* ---- transactions ---- */
 
-static CH_WAITS struct base_status commit_alone(struct qry_committing *c)
-{
-    struct base_status status = BASE_STATUS_OK;
-    if (c->in->n_mutations > 0)
-        status = qry_attempt_alone(c);
-    else if (c->transactional)
-        status = txn_read_timestamp(c->request->server->txn, c->request->database,
-                                    c->request->deadline, &c->committed_at);
-    return c->locked_out ? base_status_wrap(status, QRY_CONTENTION) : status;
-}
-
 static CH_WAITS struct base_status commit_held(struct qry_committing *c)
 {
     if (c->hold->read_only && c->in->n_mutations > 0)
@@ -90,7 +79,7 @@ static CH_WAITS struct base_status commit_held(struct qry_committing *c)
         c->committed_at = c->hold->timestamp;
         return BASE_STATUS_OK;
     }
-    struct base_status status = qry_attempt_all(c, 0);
+    struct base_status status = qry_attempt_all(c);
     if (status.code != BASE_ABORTED)
         return status;
     ch_count(c->request->server->aborted, 1);
@@ -123,47 +112,40 @@ static CH_WAITS struct base_status recall_request_time(struct qry_committing *c)
     qry_entity *entity;
     if (!transform)
         return BASE_STATUS_OK;
-    struct base_status status = txn_get(request->server->txn, request->database, c->happened_at,
-                                        &c->changes.items[c->changes.of_mutation[mutation]].row, 1,
-                                        request->deadline, request->arena, &value, &c->read_at);
-    if (!base_failed(status))
-        status = qry_stored_decode(&value, &stored);
-    if (base_failed(status) || !stored.found)
-        return status;
-    status = qry_stored_entity(&stored, request->arena, &entity);
-    if (!base_failed(status))
-        status = qry_path_parse(ch_bytes_of(transform->property), request->arena, &path);
-    const qry_value *time = base_failed(status) ? NULL : qry_path_get(&path, entity);
+    BASE_TRY(qry_get_all(request, c->happened_at,
+                         &c->changes.items[c->changes.of_mutation[mutation]].row, 1, request->arena,
+                         &value, &c->read_at));
+    if (!value.found)
+        return BASE_STATUS_OK;
+    BASE_TRY(qry_stored_decode(&value, &stored));
+    BASE_TRY(qry_stored_entity(&stored, request->arena, &entity));
+    BASE_TRY(qry_path_parse(ch_bytes_of(transform->property), request->arena, &path));
+    const qry_value *time = qry_path_get(&path, entity);
     if (time && time->value_type_case == VALUE(TIMESTAMP_VALUE))
         c->request_us = (uint64_t)qry_time_us(time->timestamp_value);
-    return status;
+    return BASE_STATUS_OK;
 }
 
-/* Whether what has happened is this commit: a client may have sent another one in the same
- * transaction. Then some entity was not left as this one would have left it. */
-static CH_WAITS struct base_status compare_outcome(struct qry_committing *c, bool *same)
+/* Makes the writes of a commit that has happened again. The client may have sent another commit in
+ * the same transaction. Then some entity was not left as this one would have left it. */
+static CH_WAITS struct base_status replay(struct qry_committing *c)
 {
     struct qry_request *request = c->request;
-    struct base_status status = qry_get_all(request, c->happened_at, c->keys, c->changes.count,
-                                            request->arena, c->values, &c->read_at);
-    *same = true;
-    for (size_t i = 0; i < c->changes.count && *same && !base_failed(status); i++) {
+    BASE_TRY(recall_request_time(c));
+    BASE_TRY(qry_attempt_all(c));
+    BASE_TRY(qry_get_all(request, c->happened_at, c->keys, c->changes.count, request->arena,
+                         c->values, &c->read_at));
+    for (size_t i = 0; i < c->changes.count; i++) {
         const struct qry_change *change = &c->changes.items[i];
-        struct qry_stored stored, wanted;
-        if (!change->written)
-            continue;
-        status = qry_stored_decode(&c->values[i], &stored);
-        *same = stored.found == (change->entity != NULL);
-        if (base_failed(status) || !*same || !change->entity)
-            continue;
-        struct txn_value value = { .found = true,
-                                   .value = qry_stored_encode(change->created, change->entity,
-                                                              request->arena) };
-        status = qry_stored_decode(&value, &wanted);
-        *same = !base_failed(status) && base_bytes_eq(stored.entity, wanted.entity);
+        const struct txn_value value = { change->written && change->entity, change->value };
+        struct qry_stored left, wanted;
+        BASE_TRY(qry_stored_decode(&c->values[i], &left));
+        BASE_TRY(qry_stored_decode(&value, &wanted));
+        if (change->written && !base_bytes_eq(left.entity, wanted.entity))
+            return BAD(QRY_OVER);
         ch_yield_if_long();
     }
-    return status;
+    return BASE_STATUS_OK;
 }
 
 /* This commit cannot be done, or not again, because of `why`. But a first try of it may have
@@ -181,13 +163,8 @@ static CH_WAITS struct base_status recall(struct qry_committing *c, struct base_
         status.code = qry_is_unknown(status.code) ? status.code : BASE_UNAVAILABLE;
         return status;
     }
-    status = recall_request_time(c);
-    bool same = true;
-    if (!base_failed(status))
-        status = qry_attempt(c);
-    if (!base_failed(status))
-        status = compare_outcome(c, &same);
-    if (!base_failed(status) && same) {
+    status = replay(c);
+    if (!base_failed(status)) {
         *reply = make_reply(c);
     } else if (status.code == BASE_RESOURCE_EXHAUSTED && status.retry_ms) {
         status.code = BASE_UNAVAILABLE; /* others hold the memory: the outcome is still unknown */
@@ -244,12 +221,14 @@ static CH_WAITS struct base_status commit_without(struct qry_committing *c, void
     memcpy(c->seed, qry_commit_id(c->request->server->env, c->request->arena).data,
            sizeof(c->seed));
     c->locker = qry_locker_of(c->seed, (uint64_t)ch_wall_us(c->request->server->env));
-    struct base_status status = qry_attempts_prepare(c);
-    if (!base_failed(status))
-        status = commit_alone(c);
-    if (!base_failed(status))
-        *reply = make_reply(c);
-    return status;
+    BASE_TRY(qry_attempts_prepare(c));
+    if (c->in->n_mutations > 0)
+        BASE_TRY(qry_attempt_all(c));
+    else if (c->transactional)
+        BASE_TRY(txn_read_timestamp(c->request->server->txn, c->request->database,
+                                    c->request->deadline, &c->committed_at));
+    *reply = make_reply(c);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status commit_with(struct qry_committing *c, struct base_bytes token,
@@ -276,7 +255,7 @@ static CH_WAITS struct base_status commit_with(struct qry_committing *c, struct 
         qry_transaction_over(&hold); /* a refused commit ends its transaction too */
     else
         status = commit_transaction(c, reply);
-    if (!c->sent && !c->locked)
+    if (c->locks == QRY_LOCKS_OF_READS)
         qry_unlock(c->request, &hold);
     qry_transaction_release(all, &hold);
     c->hold = NULL;
@@ -332,7 +311,7 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
         return status;
     status =
         with ? commit_with(&c, ch_bytes_of(c.in->transaction), reply) : commit_without(&c, reply);
-    if (c.locked) /* without an answer the locks expire */
+    if (c.locks == QRY_LOCKS_TAKEN) /* without an answer the locks expire */
         base_status_drop(txn_unlock(request->server->txn, request->database, &c.locker,
                                     ch_in(request->server->env, CH_S)));
     if (bytes)
@@ -341,7 +320,7 @@ struct base_status qry_commit(struct qry_request *request, void *message, void *
     qry_definitions_drop(c.definitions);
     if (!base_failed(status) && !c.happened_at && !c.repeated)
         charge(&c);
-    if (c.write_count > 0)
+    if (c.write_count > 0 || c.happened_at)
         qry_upkeep_changed(request, c.expires_unindexed);
     ch_count(request->server->commits, 1);
     return status;

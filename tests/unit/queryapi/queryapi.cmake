@@ -1,6 +1,6 @@
 # Pure parts of queryapi.
 if(TARGET queryapi_core)
-  foreach(test rows entries plan index_yaml cursor gql transform record_log entity_proto kind_schema shape vector)
+  foreach(test rows entries plan index_yaml cursor gql transform record_log entity_proto kind_schema shape vector steps)
     strata_test(test_qry_${test} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${test}.c DEPS queryapi_core)
   endforeach()
   foreach(fuzzer gql index_yaml cursor)
