@@ -56,23 +56,24 @@ static void run_share(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__share *share = arg;
-    struct txn__tries *whole = &share->of->whole;
+    struct txn__committing *c = share->of;
     struct ch_combined call = { .op = &share->op.base,
-                                .bytes = whole->bytes,
-                                .arena = &share->of->arena };
+                                .bytes = c->whole.bytes,
+                                .apart = share->op.patient || c->bulk,
+                                .arena = &c->arena };
     tries_begin(share);
-    share->tries.bytes = whole->bytes;
-    share->tries.patience_ms = whole->patience_ms;
+    share->tries.bytes = c->whole.bytes;
+    share->tries.patience_ms = c->whole.patience_ms;
     share->tries.once = share->op.attempt != NULL;
-    share->tries.unknown = whole->unknown && !share->op.attempt;
-    bool was_patient;
-    do {
-        was_patient = share->op.patient;
-        call.apart = was_patient || share->of->bulk;
+    share->tries.unknown = c->at.unknown && !share->op.attempt;
+    share->op.yields = c->at.yields;
+    share->result = txn__tries_combine(&share->tries, TXN__COMMITS, call);
+    if (stands(share, TXN__STANDING(BUSY)) && !share->op.patient) {
+        share->op.patient = call.apart = true;
         share->result = txn__tries_combine(&share->tries, TXN__COMMITS, call);
-        share->op.patient = stands(share, TXN__STANDING(BUSY));
-    } while (share->op.patient && !was_patient);
-    whole->unknown = whole->unknown || share->tries.unknown;
+    }
+    share->op.patient = stands(share, TXN__STANDING(BUSY));
+    c->at.unknown = c->at.unknown || share->tries.unknown;
     if (share->op.attempt && share->tries.unknown)
         run_inquiry(share);
 }
@@ -147,66 +148,72 @@ static CH_WAITS bool decide(struct txn__committing *c)
     return true;
 }
 
-/* The answer of the highest rank counts. A failure such as a conflict does so only when every shard
- * has looked for the id, because one of them may know that the commit has happened before (M2). */
-enum rank { PREPARED, FAILED, AGAIN, MOVED, SILENT, COMMITTED };
-
-static enum rank rank_of(const struct txn__share *share)
+/* In the protocol, a txserver declines a guess by calling the commit invalid. */
+static enum txn__tried outcome_of(const struct txn__share *share)
 {
     enum base_code code = share->tries.status.code;
-    if (share->result)
-        return stands(share, TXN__STANDING(COMMITTED))  ? COMMITTED
-               : stands(share, TXN__STANDING(PREPARED)) ? PREPARED
-                                                        : AGAIN;
-    if (share->tries.moved)
-        return MOVED;
-    return code == BASE_ABORTED || code == BASE_INVALID_ARGUMENT ? FAILED : SILENT;
+    if (!share->result && share->tries.moved)
+        return TXN__TRY_MOVED;
+    if (code == BASE_INVALID_ARGUMENT)
+        return share->of->at.guesses ? TXN__TRY_GUESS_DECLINED : TXN__TRY_INVALID;
+    if (!share->result)
+        return code == BASE_ABORTED ? TXN__TRY_CONFLICT : TXN__TRY_FAILED;
+    switch (share->result->standing) {
+    case TXN__STANDING(COMMITTED):
+        return TXN__TRY_COMMITTED;
+    case TXN__STANDING(PREPARED):
+        return TXN__TRY_PREPARED;
+    case TXN__STANDING(GUESSED_WRONG):
+        return TXN__TRY_CONFLICT;
+    case TXN__STANDING(REFUSED):
+        return TXN__TRY_FENCED;
+    default:
+        return TXN__TRY_BUSY;
+    }
 }
 
 static struct base_status guessed_wrong(struct txn__committing *c,
                                         const Strata__Txlayer__V1__GetResult *current)
 {
-    bool whole = c->guess && current && current->n_values == c->guess_count;
-    for (size_t i = 0; whole && i < c->guess_count; i++) {
+    struct txn_guess *guess = c->at.guesses ? c->commit->guess : NULL;
+    bool whole = guess && current && current->n_values == c->commit->read_key_count;
+    for (size_t i = 0; whole && i < current->n_values; i++) {
         const Strata__Txlayer__V1__Value *value = current->values[i];
         whole = !value->unread;
-        c->guess->values[i] = (struct txn_value){
+        guess->values[i] = (struct txn_value){
             .found = value->found,
-            .value = base_bytes_dup(c->guess->arena, ch_bytes_of(value->value)),
+            .value = base_bytes_dup(guess->arena, ch_bytes_of(value->value)),
             .timestamp = value->timestamp,
         };
     }
     if (whole)
-        c->guess->read_at = current->read_at;
+        guess->read_at = current->read_at;
     return base_status_make(BASE_ABORTED, "a row is not as it was guessed");
 }
 
-/* False: another attempt must follow. */
-static bool conclude(struct txn__committing *c)
+/* Takes the answer of the share whose outcome counts. */
+static enum txn__tried conclude(struct txn__committing *c)
 {
     struct txn_client *client = c->whole.client;
     const struct txn__share *top = c->shares;
     for (const struct txn__share *share = top; share < c->shares + c->count; share++) {
-        top = rank_of(share) > rank_of(top) ? share : top;
+        top = outcome_of(share) > outcome_of(top) ? share : top;
         if (share->result && client->fence < share->result->fence)
             client->fence = share->result->fence;
     }
-    if (stands(top, TXN__STANDING(GUESSED_WRONG))) {
-        c->whole.moved = false;
-        c->whole.status = guessed_wrong(c, top->result->current);
-        return true;
-    }
-    if (rank_of(top) == COMMITTED) {
+    enum txn__tried outcome = outcome_of(top);
+    if (outcome == TXN__TRY_COMMITTED) {
         c->timestamp = top->result->timestamp;
         c->repeated = top->result->repeated;
     }
-    if (stands(top, TXN__STANDING(REFUSED)) && 2 * c->whole.patience_ms <= TXN__TRY_MS_MAX)
+    if (outcome == TXN__TRY_FENCED && 2 * c->whole.patience_ms <= TXN__TRY_MS_MAX)
         c->whole.patience_ms *= 2;
-    c->whole.moved = top->tries.moved;
-    c->whole.status = base_status_copy(&top->tries.status);
-    if (top->op.attempt && c->whole.unknown && c->whole.status.code == BASE_RESOURCE_EXHAUSTED)
+    c->whole.status = stands(top, TXN__STANDING(GUESSED_WRONG))
+                          ? guessed_wrong(c, top->result->current)
+                          : base_status_copy(&top->tries.status);
+    if (top->op.attempt && c->at.unknown && c->whole.status.code == BASE_RESOURCE_EXHAUSTED)
         c->whole.status.code = BASE_UNAVAILABLE; /* an earlier try may have happened */
-    return rank_of(top) != AGAIN;
+    return outcome;
 }
 
 static void attempt_begin(struct txn__committing *c)
@@ -228,7 +235,7 @@ static void attempt_begin(struct txn__committing *c)
     }
 }
 
-static void shares_free(struct txn__committing *c)
+void txn__shares_free(struct txn__committing *c)
 {
     for (size_t i = 0; i < c->count; i++) {
         base_status_free(&c->shares[i].tries.status);
@@ -238,31 +245,15 @@ static void shares_free(struct txn__committing *c)
     base_arena_free(&c->arena);
 }
 
-/* A conflict also refuses every delayed copy of a commit, but a lock does not. So after a try with
- * an unknown outcome, only the answer to a commit that does not yield is final (README.md, K5). */
-static bool stops_yielding(struct txn__committing *c)
+enum txn__tried txn__shares_send(struct txn__committing *c)
 {
-    if (!c->shares[0].op.yields || !c->whole.unknown || c->whole.status.code != BASE_ABORTED)
-        return false;
-    base_status_free(&c->whole.status);
-    for (size_t i = 0; i < c->count; i++)
-        c->shares[i].op.yields = false;
-    return true;
-}
-
-void txn__commit_shares(struct txn__committing *c)
-{
-    bool prepares = c->count > 1 || c->shares[0].op.map;
-    for (;; txn__tries_pause(&c->whole)) {
-        if (prepares)
-            attempt_begin(c);
-        ch_gather_each("txn shards", run_share, c->shares, c->count, sizeof(*c->shares));
-        if (prepares)
-            decide(c);
-        if (conclude(c) && !stops_yielding(c))
-            break;
-    }
-    shares_free(c);
+    bool prepares = c->count > 1 || c->at.changes_map;
+    if (prepares)
+        attempt_begin(c);
+    ch_gather_each("txn shards", run_share, c->shares, c->count, sizeof(*c->shares));
+    if (prepares)
+        decide(c);
+    return conclude(c);
 }
 
 struct base_status txn__attempt_finish(struct txn_client *client, const char *database,
@@ -276,6 +267,6 @@ struct base_status txn__attempt_finish(struct txn_client *client, const char *da
     ch_gather_each("txn shards", run_inquiry, c.shares, c.count, sizeof(*c.shares));
     if (!decide(&c))
         conclude(&c);
-    shares_free(&c);
+    txn__shares_free(&c);
     return c.whole.status;
 }

@@ -10,6 +10,7 @@
 #include "chassis/combine.h"
 #include "message.h"
 #include "shards.h"
+#include "steps.h"
 #include "stored.h"
 
 enum {
@@ -141,12 +142,12 @@ struct base_status txn__tries_result(const struct txn__tries *tries,
 
 /* ---- attempts.c ---- */
 struct txn__committing {
-    struct txn__tries whole; /* has the outcome */
+    const struct txn_commit *commit; /* NULL: the shares are given */
+    struct txn__progress at;
+    struct txn__tries whole; /* its status is the caller's answer if no step follows */
     uint64_t timestamp;
     bool repeated;
-    bool bulk;               /* a leader may delay it, so it shares no message */
-    struct txn_guess *guess; /* NULL: the commit has none */
-    size_t guess_count;
+    bool bulk; /* a leader may delay it, so it shares no message */
     struct base_arena arena;
     struct txn__share *shares;
     size_t count;
@@ -163,9 +164,13 @@ struct txn__share {
 };
 /* `shares` must have room. */
 struct txn__share *txn__share_add(struct txn__committing *c, txn__target *to);
-/* Commits all shares or none. Then it frees them and the arena. */
-void txn__commit_shares(struct txn__committing *c) CH_WAITS;
+/* One try to commit all shares or none. */
+enum txn__tried txn__shares_send(struct txn__committing *c) CH_WAITS;
+void txn__shares_free(struct txn__committing *c); /* with the arena */
 
+/* ---- commits.c ---- */
+/* Runs steps (steps.h) until the outcome is final. */
+void txn__commit_run(struct txn__committing *c) CH_WAITS;
 /* The message borrows the range's bytes. */
 Strata__Txlayer__V1__Range *txn__range_of(const struct txn_range *range, struct base_arena *arena);
 

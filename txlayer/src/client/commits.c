@@ -1,6 +1,6 @@
 /* commits.c: commits of txlayer.h. In a spread database a commit is cut into a share for
- * each shard that it needs (SPREAD.md, S1 and M2). One share is an ordinary commit. Several are
- * committed by attempts.c. */
+ * each shard that it needs (SPREAD.md, S1 and M2). attempts.c sends the shares. Start at
+ * txn__commit_run, which is the loop of retries. */
 #include "base/codec.h"
 #include "chassis/sim.h"
 #include "chassis/usage.h"
@@ -133,8 +133,7 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
     op->transaction = ch_data_of(base_bytes(share->packed.data, writes));
     op->keys_read = ch_data_of(base_bytes(share->packed.data + writes, share->packed.len - writes));
     op->frees = commit->frees;
-    op->yields = commit->yields;
-    if (commit->guess) {
+    if (share->of->at.guesses) {
         op->guessed_at = commit->read_timestamp;
         op->guesses = (uint64_t *)commit->guess->timestamps;
         op->n_guesses = commit->read_key_count;
@@ -152,24 +151,19 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
 
 /* ---- commits ---- */
 
-/* By the map that the client knows now. Returns whether there was one. A guess that needs several
- * shards is declined here, as a txserver declines one. */
-static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_commit *commit)
+static CH_WAITS enum txn__tried cut_and_send(struct txn__committing *c)
 {
+    const struct txn_commit *commit = c->commit;
     const char *database = c->whole.goal.database;
     const txn__map *map = commit->write_count ? txn__maps_find(c->whole.client, database) : NULL;
     size_t owners = map ? map->n_owners : 1;
+    txn__shares_free(c);
     struct cut cut = cut_by(map, commit, &c->arena);
     size_t needed = 0;
     for (size_t place = 0; place < owners; place++)
         needed += cut.all || cut.needed[place];
-    if (commit->guess && needed > 1) {
-        base_arena_free(&c->arena);
-        c->whole.moved = false;
-        c->whole.status =
-            base_status_make(BASE_INVALID_ARGUMENT, "no single shard can check the guess");
-        return true;
-    }
+    if (c->at.guesses && needed > 1)
+        return TXN__TRY_GUESS_DECLINED;
     c->shares = BASE_NEW_ARRAY(&c->arena, struct txn__share, needed);
     for (size_t place = 0; place < owners; place++) {
         if (!cut.all && !cut.needed[place])
@@ -184,16 +178,15 @@ static CH_WAITS bool commit_by_map(struct txn__committing *c, const struct txn_c
         base_buf_reserve(&c->shares[i].packed, bytes < PACK_AHEAD_MAX ? bytes : PACK_AHEAD_MAX);
         pack(&cut, &c->shares[i], &c->arena);
     }
-    bool spread = c->shares[0].op.to != NULL;
-    txn__commit_shares(c);
-    return spread;
+    return txn__shares_send(c);
 }
 
 /* Reads the guessed rows. The state at the read timestamp never changes, so after a wrong guess no
  * try of the commit has happened, or will. */
-static CH_WAITS struct base_status check_guess(const struct txn__tries *whole,
-                                               const struct txn_commit *commit)
+static CH_WAITS enum txn__tried check_guess(struct txn__committing *c)
 {
+    const struct txn_commit *commit = c->commit;
+    struct txn__tries *whole = &c->whole;
     struct base_arena arena = { 0 };
     bool right = true;
     struct txn_value values[TXN_GUESSES_MAX + 1];
@@ -213,35 +206,45 @@ static CH_WAITS struct base_status check_guess(const struct txn__tries *whole,
     base_arena_free(&arena);
     ch_sim_probe(whole->client->env, "txlayer guess checked by the client");
     if (base_failed(status))
-        status.code = whole->unknown ? BASE_UNAVAILABLE : BASE_ABORTED;
-    return right ? status : base_status_make(BASE_ABORTED, "a row is not as it was guessed");
+        status.code = c->at.unknown ? BASE_UNAVAILABLE : BASE_ABORTED;
+    whole->status =
+        right ? status : base_status_make(BASE_ABORTED, "a row is not as it was guessed");
+    return base_failed(status) ? TXN__TRY_FAILED : right ? TXN__TRY_GUESS_RIGHT : TXN__TRY_CONFLICT;
 }
 
-/* The commit's only shard checks a guess, unless it has several or the txserver declines. Then the
- * guess is checked here, and the commit goes on as one that has read. False: c has its outcome. */
-static CH_WAITS bool commit_guessing(struct txn__committing *c, const struct txn_commit *commit)
+static CH_WAITS enum txn__tried run_step(struct txn__committing *c)
 {
-    c->guess = commit->guess;
-    c->guess_count = commit->read_key_count;
-    c->whole.unknown = commit->guess->as_of != 0; /* an earlier call has sent it */
-    do
-        commit_by_map(c, commit);
-    while (txn__tries_moved(&c->whole));
-    if (c->whole.status.code != BASE_INVALID_ARGUMENT)
-        return false;
     base_status_free(&c->whole.status);
-    c->whole.status = check_guess(&c->whole, commit);
-    return !base_failed(c->whole.status);
+    switch (c->at.step) {
+    case TXN__NEXT_CHECK_GUESS:
+        return check_guess(c);
+    case TXN__NEXT_RESEND:
+        txn__tries_pause(&c->whole);
+        return txn__shares_send(c);
+    default:
+        return c->commit ? cut_and_send(c) : txn__shares_send(c);
+    }
+}
+
+void txn__commit_run(struct txn__committing *c)
+{
+    while (c->at.step != TXN__NEXT_ANSWER) {
+        enum txn__tried outcome = run_step(c);
+        c->at = txn__progress_next(c->at, outcome);
+    }
 }
 
 struct base_status txn__stored_commit(struct txn_client *client, const char *database,
                                       const struct txn_commit *commit, ch_time deadline,
                                       uint64_t *timestamp)
 {
-    struct txn__committing c = { .bulk = commit->write_count >= client->bulk.least };
-    struct txn_commit unguessed = *commit;
-    bool spread = false;
-    unguessed.guess = NULL;
+    struct txn__committing c = {
+        .commit = commit,
+        .at = { .guesses = commit->guess != NULL,
+                .yields = commit->yields,
+                .unknown = commit->guess && commit->guess->as_of }, /* an earlier call sent it */
+        .bulk = commit->write_count >= client->bulk.least,
+    };
     *timestamp = 0;
     txn__tries_init(&c.whole, client, database, NULL, TXN__WAY_WRITE, deadline);
     c.whole.bytes = commit_bytes(commit);
@@ -254,9 +257,9 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
     }
     if (base_failed(c.whole.status))
         return txn__tries_result(&c.whole, "commit");
-    for (bool more = !commit->guess || commit_guessing(&c, commit); more;
-         more = txn__tries_moved(&c.whole))
-        spread = commit_by_map(&c, &unguessed);
+    txn__commit_run(&c);
+    bool spread = c.count && c.shares[0].op.to;
+    txn__shares_free(&c);
     if (c.bulk)
         txn__window_leave(client, database, commit->write_count);
     /* It was delayed until its deadline. Long work retries that, but ends when it is refused. */

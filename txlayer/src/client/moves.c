@@ -49,7 +49,7 @@ struct base_status txn__map_change(struct txn_client *client, const char *databa
     uint64_t id[2] = { ch_random(client->env), ch_random(client->env) };
     struct txn__logged nothing = { .id = base_bytes(id, sizeof(id)),
                                    .database = base_bytes_str(database) };
-    struct txn__committing c = { 0 };
+    struct txn__committing c = { .at.changes_map = true };
     txn__tries_init(&c.whole, client, database, NULL, TXN__WAY_WRITE, deadline);
     c.shares = BASE_NEW_ARRAY(&c.arena, struct txn__share, map->n_owners + next->n_owners);
     for (size_t i = 0; i < map->n_owners; i++)
@@ -63,7 +63,8 @@ struct base_status txn__map_change(struct txn_client *client, const char *databa
         share->op.map = next;
         share->op.patient = true;
     }
-    txn__commit_shares(&c);
+    txn__commit_run(&c);
+    txn__shares_free(&c);
     return txn__tries_result(&c.whole, "change the map");
 }
 

@@ -2,6 +2,8 @@
  * answers them in this zone, and sends it one RPC. If that is the wrong server, or the failure may
  * pass, it tries again until its deadline. Repeating is safe: reads change nothing, and commits
  * carry their id. */
+#include <sys/param.h>
+
 #include "base/backoff.h"
 #include "chassis/trace.h"
 #include "client_int.h"
@@ -39,35 +41,21 @@ void txn__tries_pause(struct txn__tries *tries)
                          ch_sleep_until(env, wake < tries->deadline ? wake : tries->deadline));
 }
 
-/* Finds the leader for the next try. False: the call is over, and tries->status is its result. */
-static CH_WAITS bool try_begin(struct txn__tries *tries)
+/* Sets the time of the next try. False: there is none left, and tries->status is the result. */
+static bool has_time(struct txn__tries *tries)
 {
-    struct ch_env *env = tries->client->env;
-    for (;;) {
-        ch_time now = ch_now(env);
-        if (ch_cancelled() || now >= tries->deadline) {
-            if (!base_failed(tries->status))
-                tries->status = ch_outcome_status(ch_cancelled() ? CH_CANCELLED : CH_TIMEOUT,
-                                                  "reach the shard's leader");
-            else if (tries->status.code != BASE_UNAVAILABLE &&
-                     (tries->unknown || tries->status.code != BASE_RESOURCE_EXHAUSTED))
-                tries->status.code = ch_cancelled() ? BASE_CANCELLED : BASE_DEADLINE_EXCEEDED;
-            return false;
-        }
-        ch_time until = now + tries->patience_ms * CH_MS +
-                        (ch_time)(tries->bytes >> 20) * TXN__TRY_MIB_MS * CH_MS;
-        tries->until = until < tries->deadline ? until : tries->deadline;
-        struct base_status status =
-            txn__route_find(tries->client->leaders, tries->goal, tries->until, &tries->route);
-        if (!base_failed(status))
-            return true;
-        bool again = may_pass(status.code);
-        base_status_free(&tries->status);
-        tries->status = status;
-        if (!again)
-            return false;
-        txn__tries_pause(tries);
-    }
+    ch_time now = ch_now(tries->client->env);
+    ch_time ms = tries->patience_ms + (ch_time)(tries->bytes >> 20) * TXN__TRY_MIB_MS;
+    tries->until = MIN(now + ms * CH_MS, tries->deadline);
+    if (!ch_cancelled() && now < tries->deadline)
+        return true;
+    if (!base_failed(tries->status))
+        tries->status = ch_outcome_status(ch_cancelled() ? CH_CANCELLED : CH_TIMEOUT,
+                                          "reach the shard's leader");
+    else if (tries->status.code != BASE_UNAVAILABLE &&
+             (tries->unknown || tries->status.code != BASE_RESOURCE_EXHAUSTED))
+        tries->status.code = ch_cancelled() ? BASE_CANCELLED : BASE_DEADLINE_EXCEEDED;
+    return false;
 }
 
 static CH_WAITS void redirect(struct txn__tries *tries, const txn__outcome *outcome)
@@ -100,7 +88,6 @@ static CH_WAITS void learn_map(struct txn__tries *tries, const txn__map *map)
 static CH_WAITS bool judge(struct txn__tries *tries, struct base_status trip,
                            const txn__outcome *outcome)
 {
-    base_status_free(&tries->status);
     if (!base_failed(trip) && !outcome)
         trip = base_status_make(BASE_INTERNAL, "the txserver's reply has no outcome");
     if (base_failed(trip))
@@ -134,40 +121,47 @@ static CH_WAITS bool judge(struct txn__tries *tries, struct base_status trip,
     return true;
 }
 
-/* Ends a try. True: another one must follow. `reply` begins with its outcome. */
-static CH_WAITS bool try_again(struct txn__tries *tries, struct base_status trip,
-                               const ProtobufCMessage *reply)
+/* Every reply begins with its outcome. */
+static const txn__outcome *outcome_in(const ProtobufCMessage *reply)
 {
-    const txn__outcome *outcome =
-        base_failed(trip) ? NULL
-                          : *(txn__outcome *const *)((const uint8_t *)reply +
-                                                     reply->descriptor->fields[0].offset);
-    bool again = judge(tries, trip, outcome);
-    txn__route_drop(tries->route);
-    return again;
+    return *(txn__outcome *const *)((const uint8_t *)reply + reply->descriptor->fields[0].offset);
+}
+
+/* Without a method, the operation shares a message of that kind. */
+static CH_WAITS void *deliver(struct txn__tries *tries, const struct ch_method *method,
+                              enum txn__kind kind, struct ch_combined call)
+{
+    for (bool again = true; again && has_time(tries);) {
+        base_status_free(&tries->status);
+        tries->status =
+            txn__route_find(tries->client->leaders, tries->goal, tries->until, &tries->route);
+        if (base_failed(tries->status)) {
+            if (!may_pass(tries->status.code))
+                break;
+            txn__tries_pause(tries);
+            continue;
+        }
+        struct ch_call_options options = { .deadline = tries->until, .no_retry = true };
+        call.deadline = tries->until;
+        struct base_status trip = method ? ch_client_call(tries->route->leader, method, call.op,
+                                                          &options, call.arena, &call.result)
+                                         : ch_combine(&tries->route->combiners[kind], &call);
+        again = judge(tries, trip, base_failed(trip) ? NULL : outcome_in(call.result));
+        txn__route_drop(tries->route);
+    }
+    return base_failed(tries->status) ? NULL : call.result;
 }
 
 void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, const void *request,
                       struct base_arena *arena)
 {
-    void *reply = NULL;
-    for (bool again = true; again && try_begin(tries);) {
-        struct ch_call_options options = { .deadline = tries->until, .no_retry = true };
-        struct base_status trip =
-            ch_client_call(tries->route->leader, method, request, &options, arena, &reply);
-        again = try_again(tries, trip, reply);
-    }
-    return base_failed(tries->status) ? NULL : reply;
+    return deliver(tries, method, TXN__KINDS,
+                   (struct ch_combined){ .op = (void *)request, .arena = arena });
 }
 
 void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind, struct ch_combined call)
 {
-    for (bool again = true; again && try_begin(tries);) {
-        call.deadline = tries->until;
-        struct base_status trip = ch_combine(&tries->route->combiners[kind], &call);
-        again = try_again(tries, trip, call.result);
-    }
-    return base_failed(tries->status) ? NULL : call.result;
+    return deliver(tries, NULL, kind, call);
 }
 
 bool txn__tries_moved(struct txn__tries *tries)
