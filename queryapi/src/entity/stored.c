@@ -32,7 +32,7 @@ struct base_bytes qry_stored_encode(uint64_t created, const qry_entity *entity,
     base_buf_put_u8(&out, FORMAT);
     base_buf_put_varint(&out, created);
     base_buf_put_varint(&out, size);
-    ch_proto_encode(&entity->base, &out);
+    protobuf_c_message_pack(&entity->base, base_buf_extend(&out, size));
     return base_buf_keep(arena, &out);
 }
 

@@ -277,7 +277,10 @@ static struct base_status make_property_rows(struct maker *maker, struct qry_val
 static struct base_status make_all_property_rows(struct maker *maker)
 {
     for (size_t i = 0; i < maker->item_count;) {
-        struct qry_values group = values_of(maker, maker->items[i].property);
+        struct qry_values group = { &maker->items[i], 1 };
+        while (i + group.count < maker->item_count &&
+               base_bytes_eq(group.items[group.count].property, group.items->property))
+            group.count++;
         if (!maker->inner || qry_names_inner_key(group.items->property))
             BASE_TRY(make_property_rows(maker, group));
         i += group.count;
