@@ -120,8 +120,8 @@ static struct txn_range range_around(const struct txn_key *keys, size_t count,
     return (struct txn_range){ .start = first, .end = base_bytes(end, last.len + 1) };
 }
 
-struct base_status qry_lock_ahead(struct qry_request *request, const struct txn_locker *locker,
-                                  const struct txn_key *keys, size_t count, uint64_t *timestamp)
+struct base_status qry_lock_writes(struct qry_request *request, const struct txn_locker *locker,
+                                   const struct txn_key *keys, size_t count, uint64_t *timestamp)
 {
     struct txn_lock lock = { .locker = locker, .write = true, .advances = true };
     struct txn_range range;
@@ -133,7 +133,6 @@ struct base_status qry_lock_ahead(struct qry_request *request, const struct txn_
         lock.ranges = &range;
         lock.range_count = 1;
     }
-    *timestamp = 0;
     return txn_lock(request->server->txn, request->database, &lock, request->deadline, timestamp);
 }
 

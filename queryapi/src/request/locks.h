@@ -24,11 +24,11 @@ struct base_status qry_refresh(struct qry_request *request, struct qry_hold *hol
  * has advanced beyond it. Such an index may be built behind a query, at a time that no client
  * knows. */
 bool qry_refresh_past_index(struct qry_request *request, struct qry_hold *hold) CH_WAITS;
-/* Locks rows for writing before they are read, and gives the timestamp to read at. Too many rows
- * are locked as one range. */
-struct base_status qry_lock_ahead(struct qry_request *request, const struct txn_locker *locker,
-                                  const struct txn_key *keys, size_t count,
-                                  uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
+/* Locks rows for writing. *timestamp is that of their read or 0, and becomes the one to read at.
+ * Too many rows are locked as one range. */
+struct base_status qry_lock_writes(struct qry_request *request, const struct txn_locker *locker,
+                                   const struct txn_key *keys, size_t count,
+                                   uint64_t *timestamp) CH_WAITS BASE_MUST_CHECK;
 /* The transaction is over, without a commit that reached the txlayer. Its state may be lost. */
 void qry_unlock(struct qry_request *request, const struct qry_hold *hold) CH_WAITS;
 

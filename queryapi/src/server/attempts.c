@@ -174,6 +174,7 @@ static CH_WAITS outcome_t send(struct qry_committing *c, struct txn_guess *guess
     }
     if (!c->hold)
         commit.idempotency_id = qry_commit_id(request->server->env, request->arena);
+    c->locks = c->locks == QRY_LOCKS_TAKEN ? c->locks : QRY_LOCKS_OF_READS;
     commit.locker = locks_writes(c) || c->locks == QRY_LOCKS_TAKEN ? &c->locker : NULL;
     commit.yields = c->locks != QRY_LOCKS_TAKEN && may_repeat(c) && !request->scope.own;
     struct base_status status = txn_commit(request->server->txn, request->database, &commit,
@@ -201,13 +202,9 @@ static CH_WAITS outcome_t lock_and_send(struct qry_committing *c)
     struct txn_key *keys = BASE_NEW_ARRAY(request->arena, struct txn_key, count);
     for (size_t i = 0; i < count; i++)
         keys[i] = c->writes[i].key;
-    struct txn_lock lock = {
-        .locker = &c->locker, .write = true, .keys = keys, .key_count = count, .advances = true
-    };
     c->locker.writers_only = false;
     c->locks = QRY_LOCKS_TAKEN;
-    struct base_status status =
-        txn_lock(request->server->txn, request->database, &lock, request->deadline, &timestamp);
+    struct base_status status = qry_lock_writes(request, &c->locker, keys, count, &timestamp);
     if (base_failed(status))
         return end(c, lock_failure(c, status));
     /* A transaction that cannot be refreshed may still commit: the lock cannot tell for certain. */
@@ -238,6 +235,7 @@ static outcome_t end_outdated(struct qry_committing *c)
 static CH_WAITS outcome_t try_read(struct qry_committing *c, enum qry_step step)
 {
     bool outdated = false;
+    c->write_count = 0;
     struct base_status status =
         step == QRY_STEP_REUSE ? take_old(c, &outdated) : read_old(c, &outdated);
     if (base_failed(status))
@@ -246,7 +244,7 @@ static CH_WAITS outcome_t try_read(struct qry_committing *c, enum qry_step step)
         return end_outdated(c);
     status = qry_writes_make(c);
     c->committed_at = c->happened_at ? c->happened_at : c->read_at;
-    if (base_failed(status) || c->write_count == 0)
+    if (base_failed(status) || c->write_count == 0 || c->happened_at)
         return end(c, status);
     if (c->hold && c->hold->ended) /* its commit wrote nothing, so this is another one */
         return end(c, BAD(QRY_OVER));
@@ -339,7 +337,7 @@ static CH_WAITS struct base_status lock_entities(struct qry_committing *c)
     c->locker.writers_only = !pessimistic;
     c->locks = QRY_LOCKS_TAKEN;
     struct base_status status =
-        qry_lock_ahead(c->request, &c->locker, c->keys, c->changes.count, &c->locked_at);
+        qry_lock_writes(c->request, &c->locker, c->keys, c->changes.count, &c->locked_at);
     if (status.code == BASE_ABORTED && !status.retry_ms &&
         (!pessimistic || c->write_count > TXN_LOCK_KEYS_MAX))
         base_status_free(&status);

@@ -120,15 +120,12 @@ static struct base_status lay_out_one(struct qry_changes *changes, size_t i, qry
         slot->change = changes->count++;
         changes->items[slot->change] = new;
         HASH_ADD_KEYPTR(hh, *slots, new.row.key.data, new.row.key.len, slot);
-        changes->of_mutation[i] = slot->change;
-        return BASE_STATUS_OK;
+    } else {
+        BASE_TRY(check_order(changes->items[slot->change].last_op, new.last_op, transactional));
+        changes->items[slot->change].last_op = new.last_op;
     }
-    struct qry_change *change = &changes->items[slot->change];
-    struct base_status status =
-        check_order(change->last_op, mutation->operation_case, transactional);
-    change->last_op = mutation->operation_case;
     changes->of_mutation[i] = slot->change;
-    return status;
+    return BASE_STATUS_OK;
 }
 
 struct base_status qry_changes_lay_out(const struct qry_scope *scope, qry_mutation **mutations,

@@ -212,24 +212,15 @@ static CH_WAITS enum txn__tried check_guess(struct txn__committing *c)
     return base_failed(status) ? TXN__TRY_FAILED : right ? TXN__TRY_GUESS_RIGHT : TXN__TRY_CONFLICT;
 }
 
-static CH_WAITS enum txn__tried run_step(struct txn__committing *c)
-{
-    base_status_free(&c->whole.status);
-    switch (c->at.step) {
-    case TXN__NEXT_CHECK_GUESS:
-        return check_guess(c);
-    case TXN__NEXT_RESEND:
-        txn__tries_pause(&c->whole);
-        return txn__shares_send(c);
-    default:
-        return c->commit ? cut_and_send(c) : txn__shares_send(c);
-    }
-}
-
 void txn__commit_run(struct txn__committing *c)
 {
-    while (c->at.step != TXN__NEXT_ANSWER) {
-        enum txn__tried outcome = run_step(c);
+    for (enum txn__next step; (step = c->at.step) != TXN__NEXT_ANSWER;) {
+        base_status_free(&c->whole.status);
+        if (step == TXN__NEXT_RESEND)
+            txn__tries_pause(&c->whole);
+        enum txn__tried outcome = step == TXN__NEXT_CHECK_GUESS         ? check_guess(c)
+                                  : step == TXN__NEXT_SEND && c->commit ? cut_and_send(c)
+                                                                        : txn__shares_send(c);
         c->at = txn__progress_next(c->at, outcome);
     }
 }

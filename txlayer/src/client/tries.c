@@ -101,8 +101,8 @@ static CH_WAITS bool judge(struct txn__tries *tries, struct base_status trip,
     if (outcome && outcome->moved)
         learn_map(tries, outcome->map);
     enum base_code code = tries->status.code;
-    tries->unknown =
-        tries->unknown || (code != BASE_RESOURCE_EXHAUSTED && (!outcome || may_pass(code)));
+    tries->unknown = tries->unknown || (tries->once && !outcome) ||
+                     (code != BASE_RESOURCE_EXHAUSTED && (!outcome || may_pass(code)));
     /* A caller that is cancelled or out of time proves nothing against the leader. */
     bool suspect =
         code == BASE_DEADLINE_EXCEEDED
@@ -110,8 +110,6 @@ static CH_WAITS bool judge(struct txn__tries *tries, struct base_status trip,
             : code == BASE_UNAVAILABLE || code == BASE_CANCELLED || code == BASE_OUT_OF_RANGE;
     if (suspect && !ch_cancelled())
         txn__route_wrong(tries->client->leaders, tries->route, BASE_BYTES_EMPTY);
-    if (tries->once && !outcome)
-        tries->unknown = true;
     if (!may_pass(code) || is_refused(&tries->status) || (tries->once && tries->unknown))
         return false;
     if (code == BASE_DEADLINE_EXCEEDED && tries->timeouts++ > 0 &&
