@@ -8,6 +8,7 @@ static struct txn_client *guesser;
 static struct base_arena arena;
 static struct txn_value current;
 static struct txn_guess guess;
+static bool yields;
 static ch_fiber_fn *story;
 
 /* `client` writes behind the back of `guesser`. */
@@ -56,7 +57,8 @@ static CH_WAITS struct base_status write_key(const char *key, uint64_t id, uint6
                                     .write_count = 1,
                                     .idempotency_id = base_bytes(ids, sizeof(ids)),
                                     .repeated = &was_repeated,
-                                    .guess = &guess };
+                                    .guess = &guess,
+                                    .yields = yields };
     struct base_status status = txn_commit(guesser, "db", &one, soon(), at);
     guess.timestamps = NULL;
     return status;
@@ -206,4 +208,43 @@ static void overtaken(void *arg)
 Test(guesses, a_write_counts_while_its_earlier_timestamp_is_in_flight)
 {
     tell(overtaken);
+}
+
+static void enlarge_a(void *arg)
+{
+    CH_FIBER_ENTRY();
+    static const uint8_t large[(1 << 20) + 1];
+    uint64_t at, ids[2] = { ch_random(env()), 78 };
+    const struct txn_write write = { .key = { BASE_BYTES_LIT("a"), BASE_BYTES_LIT("a") },
+                                     .value = base_bytes(large, sizeof(large)) };
+    const struct txn_commit one = { .writes = &write,
+                                    .write_count = 1,
+                                    .idempotency_id = base_bytes(ids, sizeof(ids)) };
+    OK(txn_commit(client, "db", &one, soon(), &at));
+    *(bool *)arg = true;
+}
+
+/* A retry that yields is refused twice (K5). In between, the row outgrows what a refusal brings. */
+static void refused_twice(void *arg)
+{
+    CH_FIBER_ENTRY();
+    uint64_t at;
+    yields = true;
+    for (int round = 0; round < 6; round++) {
+        struct ch_gate gate;
+        bool enlarged = false;
+        uint64_t small = set("a=1");
+        ch_gate_init(&gate, env(), "writer");
+        OK(ch_gate_spawn(&gate, "writer", enlarge_a, &enlarged));
+        while (!enlarged) {
+            FAILS(BASE_ABORTED, write_key("a", 1, small, 0, "2", &at));
+            cr_assert(!guess.read_at || (current.found && current.timestamp <= guess.read_at));
+        }
+        ch_gate_stop(&gate);
+    }
+}
+
+Test(guesses, the_rows_of_two_refusals_are_not_mixed)
+{
+    tell(refused_twice);
 }

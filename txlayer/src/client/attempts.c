@@ -186,8 +186,8 @@ static struct base_status guessed_wrong(struct txn__committing *c,
             .timestamp = value->timestamp,
         };
     }
-    if (whole)
-        guess->read_at = current->read_at;
+    if (guess) /* an earlier refusal may have set it (K5) */
+        guess->read_at = whole ? current->read_at : 0;
     return base_status_make(BASE_ABORTED, "a row is not as it was guessed");
 }
 
