@@ -78,10 +78,8 @@ char *base_buf_keep_str(struct base_arena *arena, struct base_buf *buf)
     return kept;
 }
 
-void base_buf_reserve(struct base_buf *buf, size_t more)
+__attribute__((noinline)) static void grow(struct base_buf *buf, size_t more)
 {
-    if (buf->cap - buf->len >= more)
-        return;
     BASE_ASSERT(more < SIZE_MAX / 4);
     size_t cap = buf->cap ? buf->cap : more > 64 ? more : 64; /* often the only append */
     while (cap - buf->len < more)
@@ -90,23 +88,39 @@ void base_buf_reserve(struct base_buf *buf, size_t more)
     buf->cap = cap;
 }
 
-uint8_t *base_buf_extend(struct base_buf *buf, size_t len)
+void base_buf_reserve(struct base_buf *buf, size_t more)
 {
-    base_buf_reserve(buf, len ? len : 1);
+    if (buf->cap - buf->len < more)
+        grow(buf, more);
+}
+
+/* Keys and records are made of many small appends, so one that fits makes no further call. */
+static inline uint8_t *extend(struct base_buf *buf, size_t len)
+{
+    if (buf->cap - buf->len < len)
+        grow(buf, len);
     uint8_t *at = buf->data + buf->len;
     buf->len += len;
     return at;
 }
 
+uint8_t *base_buf_extend(struct base_buf *buf, size_t len)
+{
+    if (!len)
+        base_buf_reserve(buf, 1);
+    return extend(buf, len);
+}
+
 void base_buf_put(struct base_buf *buf, const void *data, size_t len)
 {
     if (len)
-        memcpy(base_buf_extend(buf, len), data, len);
+        memcpy(extend(buf, len), data, len);
 }
 
 void base_buf_put_bytes(struct base_buf *buf, struct base_bytes bytes)
 {
-    base_buf_put(buf, bytes.data, bytes.len);
+    if (bytes.len)
+        memcpy(extend(buf, bytes.len), bytes.data, bytes.len);
 }
 
 void base_buf_put_str(struct base_buf *buf, const char *text)
@@ -116,7 +130,7 @@ void base_buf_put_str(struct base_buf *buf, const char *text)
 
 void base_buf_put_u8(struct base_buf *buf, uint8_t value)
 {
-    *base_buf_extend(buf, 1) = value;
+    *extend(buf, 1) = value;
 }
 
 void base_buf_printf(struct base_buf *buf, const char *fmt, ...)

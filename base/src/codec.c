@@ -101,6 +101,12 @@ bool base_take_varint(struct base_bytes *in, uint64_t *v)
 
 bool base_take_lenbytes(struct base_bytes *in, struct base_bytes *out)
 {
+    if (in->len && in->data[0] < 0x80 && in->data[0] < in->len) { /* most lengths have one byte */
+        struct base_bytes taken = base_bytes(in->data + 1, in->data[0]);
+        *in = base_bytes(taken.data + taken.len, in->len - 1 - taken.len);
+        *out = taken;
+        return true;
+    }
     struct base_bytes rest = *in;
     uint64_t len;
     if (!base_take_varint(&rest, &len) || len > rest.len ||

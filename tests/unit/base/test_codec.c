@@ -118,3 +118,18 @@ Test(codec, crc32c_gives_the_known_value_of_the_check_string)
     cr_assert_eq(base_crc32c(0, "123456789", 9), 0xe3069283u);
     cr_assert_eq(base_crc32c(base_crc32c(0, "1234", 4), "56789", 5), 0xe3069283u);
 }
+
+Test(codec, bytes_with_a_length_are_taken_only_when_whole)
+{
+    static const uint8_t zeroes[130];
+    for (size_t len = 0; len <= sizeof(zeroes); len++) {
+        struct base_buf buf = { 0 };
+        base_buf_put_lenbytes(&buf, base_bytes(zeroes, len));
+        struct base_bytes in = base_bytes(buf.data, buf.len - 1), out;
+        cr_assert(!base_take_lenbytes(&in, &out) && in.data == buf.data);
+        in.len++;
+        cr_assert(base_take_lenbytes(&in, &out) && in.len == 0);
+        cr_assert(base_bytes_eq(out, base_bytes(zeroes, len)));
+        base_buf_free(&buf);
+    }
+}
