@@ -169,7 +169,9 @@ void *base_arena_memdup(struct base_arena *arena, const void *data, size_t size)
 struct base_bytes base_buf_keep(struct base_arena *arena, struct base_buf *buf)
 {
     struct base_bytes kept = base_buf_bytes(buf);
-    if (buf->len >= ADOPTED_BYTES_MIN && arena->chunks) {
+    if (buf->len >= ADOPTED_BYTES_MIN) {
+        if (!arena->chunks)
+            alloc_slow(arena, 0);
         kept.data = own_chunk(arena, 0)->adopted = base_realloc(buf->data, buf->len);
         arena->bytes += buf->len;
         buf->data = NULL;

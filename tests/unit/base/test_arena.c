@@ -5,6 +5,7 @@
 
 #include "base/arena_mark.h"
 #include "base/bytes.h"
+#include "base/sanitizer.h"
 #include "base/search.h"
 #include "test.h"
 
@@ -98,6 +99,20 @@ Test(arena, a_kept_buffer_of_any_size_is_counted_and_freed_with_the_arena)
         cr_assert(kept.len == size && kept.data[0] == 7 && kept.data[size - 1] == 7);
         base_arena_rewind(&arena, mark);
     }
+    base_arena_free(&arena);
+}
+
+Test(arena, an_empty_arena_takes_a_large_buffer_without_a_copy)
+{
+    struct base_arena arena = { 0 };
+    struct base_buf buf = { 0 };
+    uintptr_t data = (uintptr_t)memset(base_buf_extend(&buf, 1 << 20), 7, 1 << 20);
+    struct base_bytes kept = base_buf_keep(&arena, &buf);
+    cr_assert_eq(kept.data[kept.len - 1], 7);
+#if !BASE_ASAN && !defined(__SANITIZE_THREAD__) /* their realloc always moves */
+    cr_assert_eq((uintptr_t)kept.data, data);
+#endif
+    (void)data;
     base_arena_free(&arena);
 }
 
