@@ -267,6 +267,75 @@ Test(attempts, a_malformed_one_is_refused)
     run(malformed, 3, fixed);
 }
 
+static CH_WAITS void decide(uint32_t nth, const txn__attempt *attempt, uint64_t timestamp)
+{
+    txn__commit_op op = STRATA__TXLAYER__V1__COMMIT_OP__INIT;
+    op.decided = TXN__MESSAGE(&arena, Decided, decided);
+    op.decided->attempt = attempt->id;
+    op.decided->timestamp = timestamp;
+    send_op(nth, &op);
+}
+
+static void odd_decisions(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    txn__attempt *attempt = attempt_new(600000);
+    decide(1, attempt, present());
+    uint64_t prepared = prepare(1, attempt)->timestamp, ahead = prepared + 3600000000;
+    prepare(2, attempt);
+    cr_assert_eq(prepare(1, attempt)->outcome->code, BASE_UNAVAILABLE);
+    const uint64_t decisions[] = { 1, prepared - 1, UINT64_MAX, ahead, 0, prepared, ahead };
+    for (size_t i = 0; i < sizeof(decisions) / sizeof(*decisions); i++)
+        for (uint32_t nth = 1; nth <= 2; nth++)
+            decide(nth, attempt, decisions[i]);
+    uint64_t later = set("b=later");
+    cr_assert_gt(later, ahead);
+    cr_assert_eq(prepare(1, attempt)->timestamp, ahead);
+    restart();
+    cr_assert_gt(set("a=1"), later);
+    SHOWS("b c", ahead - 1, "b= c=");
+    SHOWS("b c", ahead, "b=new c=new");
+}
+
+Test(attempts, only_the_first_possible_decision_counts)
+{
+    /* The leader asserts T1, T2 and P1, so early, impossible and repeated ones must not get far. */
+    run(odd_decisions, 3, fixed);
+}
+
+static void odd_timestamps(void *arg)
+{
+    CH_FIBER_ENTRY();
+    spread_abc();
+    for (uint32_t i = 0; i < 16; i++) {
+        uint32_t nth = i & 1, reads = i & 2;
+        uint64_t before = present();
+        uint64_t chosen = (uint64_t[]){ 1, before, before + 5000000, UINT64_MAX }[i / 4];
+        struct txn__logged_write write = { .key = base_bytes_str(nth ? "b" : "a") };
+        struct base_bytes id = base_bytes_str(base_arena_printf(&arena, "%016u", i));
+        txn__commit_op op = STRATA__TXLAYER__V1__COMMIT_OP__INIT;
+        struct base_buf packed = { 0 };
+        txn__logged_encode(&(struct txn__logged){ id, BASE_BYTES_LIT("db"), chosen, &write, 1 },
+                           &packed);
+        op.transaction = ch_data_of(base_buf_bytes(&packed));
+        op.keys_read = ch_data_str(reads ? "\2b2" : "");
+        op.read_timestamp = chosen;
+        const txn__commit_result *result = send_op(nth, &op);
+        if (reads && chosen > before)
+            cr_assert_eq(result->outcome->code, BASE_INVALID_ARGUMENT);
+        else
+            cr_assert(result->timestamp > before && result->timestamp <= present(), "case %u", i);
+        base_buf_free(&packed);
+    }
+}
+
+Test(attempts, a_caller_cannot_choose_the_timestamp_of_a_commit)
+{
+    /* T1: neither by the transaction's own field, nor by its read timestamp, in any owner. */
+    run(odd_timestamps, 3, fixed);
+}
+
 static void run_writer(void *arg)
 {
     CH_FIBER_ENTRY();

@@ -3,6 +3,8 @@
 
 #include <sys/param.h>
 
+#include "base/status.h"
+
 void txn__oracle_init(struct txn__oracle *oracle, uint64_t limit, int64_t wall_us, int64_t mono_ns)
 {
     *oracle = (struct txn__oracle){ .last = limit,
@@ -22,6 +24,7 @@ uint64_t txn__oracle_now(struct txn__oracle *oracle, int64_t wall_us, int64_t mo
         off = bend_max;
     if (off < -bend_max)
         off = -bend_max;
+    BASE_ASSERT(passed_us + off > 0); /* T3: the clock never falls */
     oracle->now += (uint64_t)(passed_us + off);
     oracle->mono_ns += passed_us * 1000;
     return oracle->now;
@@ -29,6 +32,7 @@ uint64_t txn__oracle_now(struct txn__oracle *oracle, int64_t wall_us, int64_t mo
 
 uint64_t txn__oracle_commit(struct txn__oracle *oracle, uint64_t now)
 {
+    BASE_ASSERT(oracle->last < UINT64_MAX); /* T1: a greater timestamp exists */
     oracle->last = MAX(oracle->last + 1, now);
     return oracle->last;
 }

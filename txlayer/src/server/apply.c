@@ -40,6 +40,7 @@ static bool fill_from(struct chunk *chunk, const struct txn__batch *batch, struc
             chunk->bytes += txn->database.len + write->key.len + write->value.len + 32;
         }
     }
+    BASE_ASSERT(at->version == batch->write_count); /* A1: no write is left out */
     return true;
 }
 
@@ -80,6 +81,8 @@ static CH_WAITS struct base_status put(struct txn__lead *lead, const struct chun
                                        ch_time deadline)
 {
     struct txn__tables *tables = lead->shard->tables;
+    BASE_ASSERT(!txn__apply_is_stale(lead));                        /* A5 */
+    BASE_ASSERT(lead->delegate || lead->term == lead->shard->term); /* A3 */
     struct base_status status = txn__data_put(tables, chunk->writes, chunk->count, false, deadline);
     if (!note_full(lead, &status))
         return status;
@@ -143,12 +146,15 @@ static CH_WAITS bool put_until_done(struct txn__lead *lead, const struct chunk *
 static void batch_applied(struct txn__lead *lead)
 {
     struct txn__batch *batch = lead->shard->unwritten;
+    BASE_ASSERT(batch->last <= lead->taken); /* R3: all its rows are in memory */
     for (size_t i = lead->place.version; i < batch->write_count; i++)
         txn__rows_applied(lead->rows, batch->versions[i]);
     for (size_t i = 0; i < batch->txn_count && !lead->delegate; i++)
         txn__lane_applied(lead, &batch->txns[i]);
     lead->place = (struct txn__place){ 0 };
     txn__shard_batch_written(lead->shard);
+    /* A2: a kept batch has each row that the table lacks. */
+    BASE_ASSERT(lead->shard->unwritten || !txn__rows_unapplied(lead->rows));
     ch_cond_broadcast(&lead->applied);
 }
 
@@ -156,11 +162,12 @@ static void batch_applied(struct txn__lead *lead)
  * completes. */
 static CH_WAITS void apply_chunk(struct txn__lead *lead, struct chunk *chunk)
 {
+    const struct txn__batch *first = lead->shard->unwritten;
     struct txn__place at = lead->place;
     size_t ended = 0;
     chunk->count = chunk->bytes = 0;
-    for (const struct txn__batch *batch = lead->shard->unwritten;
-         batch && batch->last <= lead->taken; batch = TAILQ_NEXT(batch, link)) {
+    for (const struct txn__batch *batch = first; batch && batch->last <= lead->taken;
+         batch = TAILQ_NEXT(batch, link)) {
         if (!fill_from(chunk, batch, &at))
             break;
         ended++;
@@ -169,6 +176,7 @@ static CH_WAITS void apply_chunk(struct txn__lead *lead, struct chunk *chunk)
     sort_chunk(chunk);
     if (!put_until_done(lead, chunk))
         return;
+    BASE_ASSERT(lead->shard->unwritten == first); /* A1: only this fiber retires batches */
     while (ended--)
         batch_applied(lead);
     for (; lead->place.version < at.version; lead->place.version++)

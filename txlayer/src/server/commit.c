@@ -110,8 +110,9 @@ static bool repeated(struct txn__lead *lead, struct txn__op *op)
     struct txn__flight *flight = TAILQ_FIRST(&lead->flights);
     uint64_t number, timestamp;
     if (txn__ids_find(lead->flying, op->txn.id, &number)) {
-        while (flight->number != number)
+        while (flight && flight->number != number)
             flight = TAILQ_NEXT(flight, link);
+        BASE_ASSERT(flight); /* C3: an id is in flight only as long as its batch */
         fly(flight, op);
     } else if (txn__ids_find(lead->shard->ids, op->txn.id, &timestamp)) {
         txn__op_finish(op, timestamp, BASE_STATUS_OK);
@@ -135,6 +136,8 @@ static CH_WAITS void enter(struct txn__lead *lead, struct txn__flight *flight,
 {
     struct base_buf full = { 0 };
     size_t from = flight->body.len;
+    /* T1, T2: later timestamps, and the limit that this batch has yet to get, will be greater. */
+    BASE_ASSERT(timestamp && timestamp <= lead->oracle.last && !flight->limit);
     flight->txn_count++;
     base_buf_put_bytes(&flight->body, ch_bytes_of(request->transaction));
     txn__logged_stamp(flight->body.data + from, timestamp);
@@ -174,6 +177,9 @@ static CH_WAITS void enter_decided(struct txn__lead *lead, struct txn__flight *f
 {
     txn__decided decided = STRATA__TXLAYER__V1__DECIDED__INIT;
     txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
+    /* P1: reads below the prepare's timestamp have not waited for the decision. */
+    BASE_ASSERT(claim->state == TXN__CLAIM_DECIDED);
+    BASE_ASSERT(!claim->decision || claim->decision >= claim->timestamp);
     TAILQ_REMOVE(&lead->decided, claim, decided_link);
     decided.attempt = claim->op->attempt->id;
     decided.database = claim->op->database;
@@ -187,13 +193,25 @@ static CH_WAITS void enter_decided(struct txn__lead *lead, struct txn__flight *f
         enter(lead, flight, claim->op, &claim->txn, claim->decision);
 }
 
+static bool has_read(const struct txn__op *op)
+{
+    return op->keys_read_count || op->request->n_read_ranges;
+}
+
 static CH_WAITS void accept(struct txn__lead *lead, struct txn__flight *flight, struct txn__op *op)
 {
+    uint64_t read = op->request->read_timestamp;
+    BASE_ASSERT(!has_read(op) || read >= txn__conflict_floor(lead->conflict)); /* C2 */
     if (!op->stamped) {
         op->timestamp = txn__oracle_commit(&lead->oracle, txn__lead_now(lead));
+        /* T1: it follows the commits of all terms, and its own read. A timestamp from the first
+         * shard need not: others are given while it travels (S2). */
+        BASE_ASSERT(op->timestamp > lead->shard->newest);
+        BASE_ASSERT(!has_read(op) || op->timestamp > read);
         lower(&flight->least_own, op->timestamp);
         lower(&flight->least, op->timestamp);
     }
+    BASE_ASSERT(flight->least <= op->timestamp); /* S4: reads see that it is in flight */
     if (op->claim)
         prepare(lead, flight, op);
     else
@@ -246,7 +264,7 @@ static CH_WAITS void judge(struct txn__lead *lead, struct txn__flight *flight, s
         txn__op_finish(op, 0, base_status_copy(&lead->full));
         return;
     }
-    if (op->keys_read_count || op->request->n_read_ranges) {
+    if (has_read(op)) {
         status = check_conflicts(lead, op, arena);
         if (!base_failed(status)) /* last, because the floor may have risen meanwhile */
             status = too_old(lead, op);
@@ -271,11 +289,13 @@ static CH_WAITS void make_batch(struct txn__lead *lead)
     struct txn__flight *flight = txn__flight_begin(lead);
     struct base_arena arena = { 0 };
     struct txn__op *op;
+    BASE_ASSERT(lead->ready && !lead->delegate); /* L5: C1 and C3 know all earlier terms */
     flight->steps = lead->steps;
     lead->steps = (struct base_buf){ 0 };
     while (has_room(flight) && !TAILQ_EMPTY(&lead->decided))
         enter_decided(lead, flight, TAILQ_FIRST(&lead->decided));
     while (has_room(flight) && (op = txn__lanes_next(lead, false))) {
+        BASE_ASSERT(op->stamped != op->lane->first); /* S2: the first shard gives all timestamps */
         txn__lane_remove(op);
         judge(lead, flight, op, &arena);
         base_arena_reset(&arena);

@@ -123,10 +123,17 @@ struct base_status txn__lead_take(struct txn__lead *lead, struct txn__batch *bat
 {
     const struct txn__batch *first = lead->shard->unwritten;
     bool unwritten = first && batch->first >= first->first;
+    const struct txn__flight *flight = TAILQ_FIRST(&lead->flights);
     size_t n = 0;
+    BASE_ASSERT(batch->first > lead->taken); /* L1: batches come once, and in order */
     base_arena_reset(&batch->arena);
     BASE_TRY(txn__body_decode(base_buf_bytes(&batch->body), &batch->arena, &batch->txns,
                               &batch->txn_count));
+    if (flight) {
+        /* L4, L5: it is this leader's oldest batch in flight, so the conflict index has it (C1). */
+        BASE_ASSERT(batch->term == lead->term && batch->txn_count == flight->txn_count);
+        BASE_ASSERT(batch->timestamp <= flight->limit); /* T2: the next leader begins above it */
+    }
     batch->write_count = 0;
     for (size_t i = 0; i < batch->txn_count; i++)
         batch->write_count += batch->txns[i].write_count;
