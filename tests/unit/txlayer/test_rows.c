@@ -234,3 +234,63 @@ Test(rows, a_bulk_commit_leaves_the_cache_as_it_was)
     txn__rows_check(rows);
     txn__rows_free(rows);
 }
+
+static struct txn__version *put_bare(struct txn__rows *rows, struct base_bytes key)
+{
+    return txn__rows_put(rows, key, 2, false, BASE_BYTES_EMPTY, false);
+}
+
+Test(rows, index_entries_do_not_evict_entities)
+{
+    /* An update writes several rows without a value. Only the newest of them stay. */
+    enum { READ = 400, WRITTEN = 5000, BYTES_MAX = 100000 };
+    struct txn__rows *rows = txn__rows_new(BYTES_MAX, 0, 1);
+    struct txn__seen seen = { true, 1, value_of(1) };
+    for (uint32_t i = 0; i < READ; i++)
+        txn__rows_fill(rows, base_bytes(&i, 4), 1, &seen);
+    for (uint32_t i = READ; i < WRITTEN; i++) {
+        txn__rows_applied(rows, put_bare(rows, base_bytes(&i, 4)));
+        txn__rows_applied_all(rows);
+        BASE_ASSERT(txn__rows_bytes(rows) <= BYTES_MAX);
+    }
+    for (uint32_t i = 0; i < WRITTEN; i++)
+        if (i < READ || i >= WRITTEN - 10)
+            cr_assert(txn__rows_get(rows, base_bytes(&i, 4), 2, 0, &seen), "row %u", i);
+    txn__rows_check(rows);
+    txn__rows_free(rows);
+}
+
+static size_t scanned(struct txn__rows *rows, const char *from, const char *to)
+{
+    struct txn__rows_cursor at = { rows, strcmp(from, to) > 0, base_bytes_str(to), 2 };
+    size_t count = 0;
+    for (bool has = txn__rows_first(&at, base_bytes_str(from)); has; has = txn__rows_next(&at))
+        count++;
+    return count;
+}
+
+Test(rows, rows_are_sorted_only_for_a_scan_that_comes_near_them)
+{
+    /* An index build scans beside what it writes. No scan sorts a whole backlog, and while scans
+     * do come, the writers sort. */
+    enum { WRITTEN = 40000 };
+    struct txn__rows *rows = txn__rows_new(0, 0, 1);
+    char key[16];
+    put_bare(rows, base_bytes_str("d"));
+    put_bare(rows, base_bytes_str("c"));
+    cr_assert(!scanned(rows, "a", "c") && !scanned(rows, "c", "a") && !scanned(rows, "e", "f"));
+    cr_assert_eq(txn__rows_unsorted(rows), 2);
+    for (int i = 2; i < WRITTEN; i++)
+        put_bare(rows, base_bytes(key, (size_t)snprintf(key, sizeof(key), "c%d", i)));
+    cr_assert_lt(txn__rows_unsorted(rows), WRITTEN);
+    cr_assert_eq(scanned(rows, "e", "d"), 1);
+    put_bare(rows, base_bytes_str("b"));
+    cr_assert_eq(txn__rows_unsorted(rows), 0);
+    for (int i = 0; i < 100; i++)
+        txn__rows_applied_all(rows);
+    put_bare(rows, base_bytes_str("a"));
+    cr_assert_eq(txn__rows_unsorted(rows), 1);
+    cr_assert_eq(scanned(rows, "a", "z"), WRITTEN + 2);
+    txn__rows_check(rows);
+    txn__rows_free(rows);
+}

@@ -1,22 +1,40 @@
 /* rows.c: see rows.h. A hash table with linear probing finds every row. A row is in one of three
  * states:
- * - It has unapplied versions. It is in a red-black tree, which scans walk.
- * - It is applied, but a scan may have read the table before that. It is still in the tree, and on
- *   the list `pinned`.
- * - It is only cached. It is on the list `uses`, and is evicted from that list's old end.
- * So the tree stays small, and a row that was only read never enters it. */
+ * - It has unapplied versions. It is *held*: it cannot be evicted, and scans must see it.
+ * - It is applied, but a scan may have read the table before that. It is still held, and on the
+ *   list `pinned`.
+ * - It is only cached. It is on its pool's list `uses`, and is evicted from that list's old end.
+ *
+ * Scans walk a red-black tree of held rows. Most rows of a load or an index build are applied
+ * before any scan comes near them. So a held row waits on the list `unsorted` until one does. */
 #include "rows.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include <bsd/sys/queue.h>
 #include <bsd/sys/tree.h>
 
 #include "base/codec.h"
+#include "slabs.h"
 
 enum {
     VERSIONS_KEPT = 4, /* applied versions a row keeps, for reads a little in the past */
     BUCKETS_MIN = 64,
+    PREFETCHED_MAX = 8,
+    UNSORTED_MAX = 32768, /* rows that one scan may have to sort */
+    SORTING_GROUPS = 16,  /* after such a scan, writers sort for so many groups of applies */
+    BARE_SHARE = 8,       /* POOL_BARE may have this part of the byte limit */
+};
+
+/* What brought a row into memory decides how long it is cached. */
+enum pool {
+    POOL_BULK, /* A bulk commit did. The row leaves as soon as it is not held. */
+    /* A write without a value did: a delete or an index entry. These are most writes, and hardly a
+     * get asks for them, so they must not evict the others. Scans of gaps soon do (D2). */
+    POOL_BARE,
+    POOL_MAIN, /* These rows leave in any order, so they are not in slabs. */
+    POOLS,
 };
 
 struct row;
@@ -35,10 +53,13 @@ struct row {
     struct txn__version *newest;
     uint32_t version_count, unapplied;
     uint64_t hash;
-    RB_ENTRY(row) tree; /* next to the key, which a search reads with it */
+    union {
+        RB_ENTRY(row) tree;       /* next to the key, which a search reads with it */
+        TAILQ_ENTRY(row) waiting; /* in `unsorted` */
+    };
     uint32_t len;
-    bool in_tree;
-    bool bulk; /* a bulk commit brought it, so it will not be cached */
+    bool held, in_tree;
+    uint8_t pool;
     uint8_t key[];
 };
 RB_HEAD(row_tree, row);
@@ -52,13 +73,18 @@ struct bucket {
 struct txn__rows {
     struct row_tree tree;
     struct row *last, *after_last; /* the tree's newest row and its successor; `last` may be NULL */
-    struct bucket *buckets;        /* a power of two of them, at most three quarters in use */
-    size_t bucket_count, count;
+    struct use_list unsorted;      /* the held rows that are not in the tree, oldest first */
+    size_t unsorted_count;
+    struct base_buf low, high; /* their keys are between these, inclusive */
+    uint64_t sorting_until;    /* before this group of applies, rows enter the tree at once */
+    struct bucket *buckets;    /* a power of two of them, at most three quarters in use */
+    size_t bucket_count, count, counts[POOLS];
     uint64_t seed;
-    struct use_list pinned;   /* first applied first */
-    struct use_list uses;     /* last used first */
-    struct txn__pin pins;     /* ring, oldest after the head */
-    size_t bytes, bulk_bytes; /* of ordinary rows, and of bulk rows */
+    struct use_list pinned;             /* first applied first */
+    struct use_list uses[POOLS];        /* last used first */
+    struct txn__pin pins;               /* ring, oldest after the head */
+    struct txn__slabs slabs[POOL_MAIN]; /* of the other pools */
+    size_t main_bytes;
     size_t bytes_max, unapplied_bytes;
     uint64_t evicted, group; /* group: the last finished group of applies */
 };
@@ -100,11 +126,43 @@ static void tree_add(struct txn__rows *rows, struct row *row)
     rows->after_last = after;
 }
 
-static void tree_remove(struct txn__rows *rows, struct row *row)
+static void hold(struct txn__rows *rows, struct row *row)
 {
-    RB_REMOVE(row_tree, &rows->tree, row);
-    row->in_tree = false;
-    rows->last = NULL;
+    row->held = true;
+    if (rows->group < rows->sorting_until || rows->unsorted_count == UNSORTED_MAX)
+        return tree_add(rows, row);
+    if (!rows->unsorted_count || base_bytes_cmp(key_of(row), base_buf_bytes(&rows->low)) < 0)
+        base_buf_set(&rows->low, key_of(row));
+    if (!rows->unsorted_count || base_bytes_cmp(key_of(row), base_buf_bytes(&rows->high)) > 0)
+        base_buf_set(&rows->high, key_of(row));
+    TAILQ_INSERT_TAIL(&rows->unsorted, row, waiting);
+    rows->unsorted_count++;
+}
+
+static void release(struct txn__rows *rows, struct row *row)
+{
+    if (row->in_tree) {
+        RB_REMOVE(row_tree, &rows->tree, row);
+        rows->last = NULL;
+    } else {
+        TAILQ_REMOVE(&rows->unsorted, row, waiting);
+        rows->unsorted_count--;
+    }
+    row->held = row->in_tree = false;
+}
+
+/* Makes sure that the tree has all held rows in [start, end). */
+static void sort_range(struct txn__rows *rows, struct base_bytes start, struct base_bytes end)
+{
+    if (!rows->unsorted_count || base_bytes_cmp(end, base_buf_bytes(&rows->low)) <= 0 ||
+        base_bytes_cmp(start, base_buf_bytes(&rows->high)) > 0)
+        return;
+    for (struct row *row; (row = TAILQ_FIRST(&rows->unsorted));) {
+        TAILQ_REMOVE(&rows->unsorted, row, waiting);
+        tree_add(rows, row);
+    }
+    rows->unsorted_count = 0;
+    rows->sorting_until = rows->group + SORTING_GROUPS;
 }
 
 /* The first bucket for a hash that holds `row`, which may be NULL. */
@@ -145,6 +203,16 @@ static uint64_t hash_of(const struct txn__rows *rows, struct base_bytes key)
     return base_hash(key.data, key.len, rows->seed);
 }
 
+static const struct bucket *home_of(const struct txn__rows *rows, uint64_t hash)
+{
+    return &rows->buckets[hash & (rows->bucket_count - 1)];
+}
+
+void txn__rows_prefetch(const struct txn__rows *rows, struct base_bytes key)
+{
+    __builtin_prefetch(home_of(rows, hash_of(rows, key)));
+}
+
 /* The row with the key, or NULL. */
 static struct row *find(const struct txn__rows *rows, struct base_bytes key, uint64_t hash)
 {
@@ -161,7 +229,9 @@ struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t see
     struct txn__rows *rows = base_calloc(1, sizeof(*rows));
     RB_INIT(&rows->tree);
     TAILQ_INIT(&rows->pinned);
-    TAILQ_INIT(&rows->uses);
+    TAILQ_INIT(&rows->unsorted);
+    for (size_t pool = 0; pool < POOLS; pool++)
+        TAILQ_INIT(&rows->uses[pool]);
     rows->pins.before = rows->pins.after = &rows->pins;
     rows->bytes_max = bytes_max;
     rows->evicted = evicted;
@@ -177,25 +247,40 @@ static size_t version_bytes(const struct txn__version *version)
 
 static size_t row_bytes(const struct row *row)
 {
-    return sizeof(*row) + sizeof(struct bucket) + row->len;
+    return sizeof(*row) + row->len;
 }
 
-/* The sum in which a row and its versions count. */
-static size_t *sum_of(struct txn__rows *rows, const struct row *row)
+static void *pool_alloc(struct txn__rows *rows, enum pool pool, size_t size)
 {
-    return row->bulk ? &rows->bulk_bytes : &rows->bytes;
+    if (pool != POOL_MAIN)
+        return txn__slabs_alloc(&rows->slabs[pool], size);
+    rows->main_bytes += size;
+    return base_malloc(size);
+}
+
+static void pool_free(struct txn__rows *rows, enum pool pool, void *object, size_t size)
+{
+    if (pool != POOL_MAIN)
+        return txn__slabs_free(&rows->slabs[pool], object);
+    rows->main_bytes -= size;
+    free(object);
+}
+
+static size_t pool_bytes(const struct txn__rows *rows, enum pool pool)
+{
+    return rows->counts[pool] * sizeof(struct bucket) +
+           (pool == POOL_MAIN ? rows->main_bytes : rows->slabs[pool].bytes);
 }
 
 static void row_free(struct txn__rows *rows, struct row *row)
 {
     for (struct txn__version *version = row->newest, *older; version; version = older) {
         older = version->older;
-        *sum_of(rows, row) -= version_bytes(version);
-        free(version);
+        pool_free(rows, row->pool, version, version_bytes(version));
     }
-    *sum_of(rows, row) -= row_bytes(row);
     rows->count--;
-    free(row);
+    rows->counts[row->pool]--;
+    pool_free(rows, row->pool, row, row_bytes(row));
 }
 
 void txn__rows_free(struct txn__rows *rows)
@@ -205,17 +290,20 @@ void txn__rows_free(struct txn__rows *rows)
     for (size_t i = 0; i < rows->bucket_count; i++)
         if (rows->buckets[i].row)
             row_free(rows, rows->buckets[i].row);
+    base_buf_free(&rows->low);
+    base_buf_free(&rows->high);
     free(rows->buckets);
     free(rows);
 }
 
-static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64_t hash, bool bulk)
+static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64_t hash,
+                           enum pool pool)
 {
-    struct row *row = base_malloc(sizeof(*row) + key.len);
-    *row = (struct row){ .len = (uint32_t)key.len, .hash = hash, .bulk = bulk };
+    struct row *row = pool_alloc(rows, pool, sizeof(*row) + key.len);
+    *row = (struct row){ .len = (uint32_t)key.len, .hash = hash, .pool = (uint8_t)pool };
     if (key.len)
         memcpy(row->key, key.data, key.len);
-    *sum_of(rows, row) += row_bytes(row);
+    rows->counts[pool]++;
     if (++rows->count > rows->bucket_count / 4 * 3)
         buckets_make(rows, 2 * rows->bucket_count);
     rows->buckets[bucket_of(rows, hash, NULL)] = (struct bucket){ hash, row };
@@ -225,11 +313,11 @@ static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64
 /* False: it is not applied, or pinned. */
 static bool evict_row(struct txn__rows *rows, struct row *row)
 {
-    if (row->in_tree)
+    if (row->held)
         return false;
     if (row->newest->timestamp > rows->evicted)
         rows->evicted = row->newest->timestamp;
-    TAILQ_REMOVE(&rows->uses, row, use);
+    TAILQ_REMOVE(&rows->uses[row->pool], row, use);
     bucket_remove(rows, row);
     row_free(rows, row);
     return true;
@@ -238,7 +326,7 @@ static bool evict_row(struct txn__rows *rows, struct row *row)
 static struct txn__version *version_new(struct txn__rows *rows, struct row *row, uint64_t timestamp,
                                         bool is_delete, struct base_bytes value)
 {
-    struct txn__version *version = base_malloc(sizeof(*version) + value.len);
+    struct txn__version *version = pool_alloc(rows, row->pool, sizeof(*version) + value.len);
     *version = (struct txn__version){ .older = row->newest,
                                       .row = row,
                                       .timestamp = timestamp,
@@ -249,7 +337,6 @@ static struct txn__version *version_new(struct txn__rows *rows, struct row *row,
         memcpy(version->value, value.data, value.len);
     row->newest = version;
     row->version_count++;
-    *sum_of(rows, row) += version_bytes(version);
     return version;
 }
 
@@ -274,9 +361,8 @@ static void row_shorten(struct txn__rows *rows, struct row *row)
         keep = keep->older;
     for (struct txn__version *gone = keep->older, *older; gone; gone = older) {
         older = gone->older;
-        *sum_of(rows, row) -= version_bytes(gone);
         row->version_count--;
-        free(gone);
+        pool_free(rows, row->pool, gone, version_bytes(gone));
     }
     keep->older = NULL;
 }
@@ -289,12 +375,12 @@ struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key
     struct row *row = find(rows, key, hash);
     /* A loader has looked for each row that it adds. That is no reason to cache the row. */
     if (!row || (bulk && !row->newest->timestamp && evict_row(rows, row)))
-        row = row_new(rows, key, hash, bulk);
+        row = row_new(rows, key, hash, bulk ? POOL_BULK : value.len ? POOL_MAIN : POOL_BARE);
     else if (!row->unapplied)
-        TAILQ_REMOVE(row->in_tree ? &rows->pinned : &rows->uses, row, use);
+        TAILQ_REMOVE(row->held ? &rows->pinned : &rows->uses[row->pool], row, use);
     BASE_ASSERT(!row->newest || row->newest->timestamp < timestamp);
-    if (!row->in_tree)
-        tree_add(rows, row);
+    if (!row->held)
+        hold(rows, row);
     struct txn__version *version = version_new(rows, row, timestamp, is_delete, value);
     row->unapplied++;
     rows->unapplied_bytes += version_bytes(version) + key.len;
@@ -312,27 +398,36 @@ void txn__rows_applied(struct txn__rows *rows, struct txn__version *version)
     rows->unapplied_bytes -= version_bytes(version) + row->len;
     if (--row->unapplied == 0)
         TAILQ_INSERT_TAIL(&rows->pinned, row, use);
-    if (row->bulk) /* it is about to be evicted */
-        __builtin_prefetch(&rows->buckets[row->hash & (rows->bucket_count - 1)]);
 }
 
-/* Takes the rows that no scan needs out of the tree, and evicts down to the byte limit. */
-static void evict(struct txn__rows *rows)
+/* Evicts a pool's rows down to `bytes_max`. It prefetches the buckets of those that come next. */
+static void evict_pool(struct txn__rows *rows, enum pool pool, size_t bytes_max)
 {
-    struct row *row = TAILQ_FIRST(&rows->pinned), *next;
-    for (; row && row->newest->group <= evictable_group(rows); row = next) {
-        next = TAILQ_NEXT(row, use);
-        tree_remove(rows, row);
-        TAILQ_REMOVE(&rows->pinned, row, use);
-        TAILQ_INSERT_HEAD(&rows->uses, row, use);
-        if (row->bulk)
-            evict_row(rows, row);
-    }
-    for (row = TAILQ_LAST(&rows->uses, use_list); row && rows->bytes > rows->bytes_max;
-         row = next) {
+    struct row *row = TAILQ_LAST(&rows->uses[pool], use_list), *ahead = row, *next;
+    for (size_t distance = 0; row && pool_bytes(rows, pool) > bytes_max; row = next, distance--) {
+        for (int i = 0; i < 2 && ahead && distance < PREFETCHED_MAX; i++, distance++) {
+            __builtin_prefetch(home_of(rows, ahead->hash));
+            ahead = TAILQ_PREV(ahead, use_list, use);
+        }
         next = TAILQ_PREV(row, use_list, use);
         evict_row(rows, row);
     }
+}
+
+/* Releases the rows that no scan needs, and evicts down to the byte limit. */
+static void evict(struct txn__rows *rows)
+{
+    size_t bare_max = rows->bytes_max / BARE_SHARE;
+    struct row *row = TAILQ_FIRST(&rows->pinned), *next;
+    for (; row && row->newest->group <= evictable_group(rows); row = next) {
+        next = TAILQ_NEXT(row, use);
+        release(rows, row);
+        TAILQ_REMOVE(&rows->pinned, row, use);
+        TAILQ_INSERT_HEAD(&rows->uses[row->pool], row, use);
+    }
+    evict_pool(rows, POOL_BULK, 0);
+    evict_pool(rows, POOL_BARE, bare_max);
+    evict_pool(rows, POOL_MAIN, rows->bytes_max - MIN(pool_bytes(rows, POOL_BARE), bare_max));
 }
 
 void txn__rows_applied_all(struct txn__rows *rows)
@@ -364,9 +459,9 @@ bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t times
     const struct txn__version *version = seen_at(row, timestamp, seen);
     if (!version || version->known_at < since)
         return false;
-    if (!row->in_tree) {
-        TAILQ_REMOVE(&rows->uses, row, use);
-        TAILQ_INSERT_HEAD(&rows->uses, row, use);
+    if (!row->held) {
+        TAILQ_REMOVE(&rows->uses[row->pool], row, use);
+        TAILQ_INSERT_HEAD(&rows->uses[row->pool], row, use);
     }
     return true;
 }
@@ -377,12 +472,12 @@ void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t time
     uint64_t hash = hash_of(rows, key);
     if (timestamp < rows->evicted || seen->timestamp > timestamp || find(rows, key, hash))
         return;
-    struct row *row = row_new(rows, key, hash, false);
+    struct row *row = row_new(rows, key, hash, POOL_MAIN);
     struct txn__version *version =
         version_new(rows, row, seen->timestamp, !seen->found, seen->value);
     version->applied = true;
     version->known_at = timestamp;
-    TAILQ_INSERT_HEAD(&rows->uses, row, use);
+    TAILQ_INSERT_HEAD(&rows->uses[POOL_MAIN], row, use);
     evict(rows);
 }
 
@@ -411,6 +506,7 @@ static struct row *first_row(struct txn__rows *rows, bool descending, struct bas
                              struct base_bytes to)
 {
     struct row *first = NULL;
+    sort_range(rows, descending ? to : from, descending ? from : to);
     for (struct row *at = RB_ROOT(&rows->tree); at;) {
         bool below = base_bytes_cmp(key_of(at), from) < 0;
         if (below == descending)
@@ -462,7 +558,7 @@ void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk)
 
 size_t txn__rows_bytes(const struct txn__rows *rows)
 {
-    return rows->bytes + rows->bulk_bytes;
+    return pool_bytes(rows, POOL_BULK) + pool_bytes(rows, POOL_BARE) + pool_bytes(rows, POOL_MAIN);
 }
 
 size_t txn__rows_unapplied(const struct txn__rows *rows)
@@ -470,13 +566,18 @@ size_t txn__rows_unapplied(const struct txn__rows *rows)
     return rows->unapplied_bytes;
 }
 
+size_t txn__rows_unsorted(const struct txn__rows *rows)
+{
+    return rows->unsorted_count;
+}
+
 void txn__rows_check(const struct txn__rows *rows)
 {
-    size_t bytes = 0, unapplied_bytes = 0, in_tree = 0;
+    size_t bytes[POOLS] = { 0 }, unapplied_bytes = 0, in_tree = 0, unsorted = 0;
     struct row *row, *last = NULL;
     RB_FOREACH(row, row_tree, (struct row_tree *)&rows->tree)
     {
-        BASE_ASSERT(row->in_tree && (!last || row_cmp(last, row) < 0));
+        BASE_ASSERT(row->held && row->in_tree && (!last || row_cmp(last, row) < 0));
         in_tree++;
         last = row;
     }
@@ -488,16 +589,19 @@ void txn__rows_check(const struct txn__rows *rows)
         BASE_ASSERT(find(rows, key_of(row), hash_of(rows, key_of(row))) == row);
         for (struct txn__version *version = row->newest; version; version = version->older) {
             BASE_ASSERT(!version->older || version->older->timestamp < version->timestamp);
-            bytes += version_bytes(version);
+            bytes[row->pool] += version_bytes(version);
             versions++;
             unapplied += !version->applied;
             unapplied_bytes += version->applied ? 0 : version_bytes(version) + row->len;
         }
         BASE_ASSERT(versions == row->version_count && unapplied == row->unapplied);
-        BASE_ASSERT(versions && (row->in_tree || (!unapplied && !row->bulk)));
-        bytes += row_bytes(row);
+        BASE_ASSERT(versions && (row->held || (!unapplied && row->pool != POOL_BULK)));
+        bytes[row->pool] += row_bytes(row);
+        unsorted += row->held && !row->in_tree;
         in_tree -= row->in_tree;
     }
-    BASE_ASSERT(!in_tree && bytes == txn__rows_bytes(rows) &&
-                unapplied_bytes == rows->unapplied_bytes);
+    for (size_t pool = 0; pool < POOL_MAIN; pool++)
+        BASE_ASSERT(bytes[pool] ? bytes[pool] < rows->slabs[pool].bytes : !pool_bytes(rows, pool));
+    BASE_ASSERT(!in_tree && unsorted == rows->unsorted_count);
+    BASE_ASSERT(bytes[POOL_MAIN] == rows->main_bytes && unapplied_bytes == rows->unapplied_bytes);
 }

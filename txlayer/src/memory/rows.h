@@ -33,8 +33,11 @@ struct txn__seen {
 struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed);
 void txn__rows_free(struct txn__rows *rows);
 
+/* Prepares for a call with this key. Do it for several keys, so that their cache misses overlap. */
+void txn__rows_prefetch(const struct txn__rows *rows, struct base_bytes key);
 /* Adds a decided write, newer than every version of its key. Copies. The returned version is valid
- * until it is applied. A row that a `bulk` write brings is not cached and evicts no other row. */
+ * until it is applied. A row that a `bulk` write brings is not cached and evicts no other row.
+ * Rows that come without a value share an eighth of the byte limit. */
 struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key,
                                    uint64_t timestamp, bool is_delete, struct base_bytes value,
                                    bool bulk);
@@ -86,6 +89,7 @@ void txn__rows_walk(struct txn__rows *rows, const struct txn__rows_walk *walk);
 
 size_t txn__rows_bytes(const struct txn__rows *rows);
 size_t txn__rows_unapplied(const struct txn__rows *rows); /* bytes */
+size_t txn__rows_unsorted(const struct txn__rows *rows);  /* rows that no scan needed; for tests */
 void txn__rows_check(const struct txn__rows *rows);       /* asserts the structure; for tests */
 
 #endif
