@@ -20,7 +20,7 @@ enum {
 
 /* The rows of one call to the table. */
 struct chunk {
-    struct txn__cell_write *writes;
+    struct txn__cell_write *writes, *spare; /* the second is room for sorting */
     size_t count, bytes;
 };
 
@@ -29,13 +29,16 @@ static bool fill_from(struct chunk *chunk, const struct txn__batch *batch, struc
 {
     for (; at->txn < batch->txn_count; at->txn++, at->write = 0) {
         const struct txn__logged *txn = &batch->txns[at->txn];
+        struct base_bytes database = txn->database;
+        if (chunk->count && base_bytes_eq(chunk->writes[chunk->count - 1].database, database))
+            database = chunk->writes[chunk->count - 1].database; /* see comes_before */
         for (; at->write < txn->write_count; at->write++) {
             const struct txn__logged_write *write = &txn->writes[at->write];
             if (chunk->count == TXN__MUTATIONS_MAX ||
                 (chunk->count && chunk->bytes + write->value.len > TXN__MUTATE_BYTES_MAX))
                 return false;
             chunk->writes[chunk->count++] =
-                (struct txn__cell_write){ txn->database, txn->timestamp, write };
+                (struct txn__cell_write){ database, txn->timestamp, write };
             at->version++;
             chunk->bytes += txn->database.len + write->key.len + write->value.len + 32;
         }
@@ -44,20 +47,39 @@ static bool fill_from(struct chunk *chunk, const struct txn__batch *batch, struc
     return true;
 }
 
-static int write_order(const void *a, const void *b)
+static bool comes_before(const struct txn__cell_write *x, const struct txn__cell_write *y)
 {
-    const struct txn__cell_write *x = a, *y = b;
     int order = x->database.data == y->database.data ? 0 : base_bytes_cmp(x->database, y->database);
-    order = order ? order : base_bytes_cmp(x->write->key, y->write->key);
-    return order ? order : (x->timestamp > y->timestamp) - (x->timestamp < y->timestamp);
+    return (order ? order : base_bytes_cmp(x->write->key, y->write->key)) < 0;
 }
 
-/* Sorted rows are cheaper for the table. Those of one large commit often are sorted already. */
+/* Sorts the writes of `runs` ascending runs. Run i is [starts[i], starts[i + 1]). */
+static void merge_runs(struct chunk *chunk, const uint16_t *starts, size_t runs)
+{
+    if (runs < 2)
+        return;
+    merge_runs(chunk, starts, runs / 2);
+    merge_runs(chunk, starts + runs / 2, runs - runs / 2);
+    struct txn__cell_write *writes = chunk->writes, *left = chunk->spare;
+    size_t to = starts[0], right = starts[runs / 2];
+    memcpy(left, &writes[to], (right - to) * sizeof(*left));
+    while (to < right)
+        writes[to++] =
+            right < starts[runs] && comes_before(&writes[right], left) ? writes[right++] : *left++;
+}
+
+/* Sorted rows are cheaper for the table. Those of each commit often are sorted already, so this is
+ * a natural merge sort. It is stable, so a key's versions stay in the order of their timestamps. */
 static void sort_chunk(struct chunk *chunk)
 {
-    for (size_t i = 1; i < chunk->count; i++)
-        if (write_order(&chunk->writes[i - 1], &chunk->writes[i]) > 0)
-            return qsort(chunk->writes, chunk->count, sizeof(*chunk->writes), write_order);
+    _Static_assert(TXN__MUTATIONS_MAX <= UINT16_MAX, "a position fits");
+    uint16_t starts[TXN__MUTATIONS_MAX + 1];
+    size_t runs = 0;
+    for (size_t i = 0; i < chunk->count; i++)
+        if (!i || comes_before(&chunk->writes[i], &chunk->writes[i - 1]))
+            starts[runs++] = (uint16_t)i;
+    starts[runs] = (uint16_t)chunk->count;
+    merge_runs(chunk, starts, runs);
 }
 
 /* Notes whether the data table refused a write because the disks are full. */
@@ -230,8 +252,8 @@ static void run_applier(void *arg)
     CH_FIBER_ENTRY();
     ch_work_for_writers();
     struct txn__lead *lead = arg;
-    struct chunk chunk = { .writes =
-                               base_calloc(TXN__MUTATIONS_MAX, sizeof(struct txn__cell_write)) };
+    struct chunk chunk = { .writes = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.writes)),
+                           .spare = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.spare)) };
     while (!lead->closed && !ch_cancelled()) {
         if (txn__apply_is_stale(lead))
             skip_stale(lead);
@@ -253,6 +275,7 @@ static void run_applier(void *arg)
             tell(lead);
     }
     free(chunk.writes);
+    free(chunk.spare);
 }
 
 struct base_status txn__apply_start(struct txn__lead *lead)
