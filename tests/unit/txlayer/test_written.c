@@ -61,6 +61,20 @@ static void check_range(struct model *m)
     check_answer(m, txn__written_key(&m->written, m->keys[start]), m->last[start]);
 }
 
+/* Writes keys from key i on: neighbours with repeats, ascending ones far apart, or any. */
+static void put(struct model *m, size_t i, size_t count, uint64_t timestamp)
+{
+    struct base_bytes keys[TXN__KEYS_TOGETHER];
+    size_t stride = (size_t[]){ 3, 100, m->count }[roll(&m->dice, 3)];
+    for (size_t n = 0; n < count; n++, i = (i + roll(&m->dice, stride)) % m->count) {
+        keys[n] = m->keys[i];
+        m->last[i] = MAX(m->last[i], timestamp);
+    }
+    txn__written_put(&m->written, keys, count, timestamp);
+    for (size_t n = 0; n < count; n++)
+        BASE_ASSERT(txn__written_key(&m->written, keys[n]) >= timestamp);
+}
+
 static void run(uint64_t seed)
 {
     struct model m = { .dice = { seed } };
@@ -68,8 +82,8 @@ static void run(uint64_t seed)
     for (uint64_t step = 0; step < STEPS; step++) {
         size_t i = seed % 3 ? roll(&m.dice, m.count) : step % m.count;
         uint64_t now = step / 5, timestamp = now + 1 + roll(&m.dice, 4);
-        txn__written_put(&m.written, m.keys[i], timestamp);
-        m.last[i] = MAX(m.last[i], timestamp);
+        put(&m, i, seed > 6 && !roll(&m.dice, 8) ? 1 + roll(&m.dice, TXN__KEYS_TOGETHER) : 1,
+            timestamp);
         if (step / 2500 % 2) { /* the tree grows and shrinks in turns */
             m.old = seed % 2 ? now - 30 : 0;
             txn__written_thin(&m.written, now - 200, m.old);
@@ -90,6 +104,6 @@ Test(written, answers_as_an_array_after_every_change)
 {
     /* Timestamps repeat and come out of order. No answer is too small, because that would hide a
      * conflict. An answer is exact if it is above all that was thinned. */
-    for (uint64_t seed = 1; seed <= 6; seed++)
+    for (uint64_t seed = 1; seed <= 12; seed++)
         run(seed);
 }

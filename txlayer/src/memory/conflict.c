@@ -67,9 +67,17 @@ static void make_room(struct txn__conflict *conflict)
 
 void txn__conflict_add(struct txn__conflict *conflict, struct base_bytes key, uint64_t timestamp)
 {
-    txn__written_put(&conflict->written, key, timestamp);
-    count_write(conflict, key.len + KEY_OVERHEAD);
-    make_room(conflict);
+    txn__conflict_add_all(conflict, &key, 1, timestamp);
+}
+
+void txn__conflict_add_all(struct txn__conflict *conflict, const struct base_bytes *keys,
+                           size_t count, uint64_t timestamp)
+{
+    txn__written_put(&conflict->written, keys, count, timestamp);
+    for (size_t i = 0; i < count; i++) {
+        count_write(conflict, keys[i].len + KEY_OVERHEAD);
+        make_room(conflict);
+    }
 }
 
 uint64_t txn__conflict_key(const struct txn__conflict *conflict, struct base_bytes key)

@@ -19,6 +19,9 @@ void txn__conflict_free(struct txn__conflict *conflict);
 
 /* Notes that `key` was written at `timestamp`. Copies the key. */
 void txn__conflict_add(struct txn__conflict *conflict, struct base_bytes key, uint64_t timestamp);
+/* The same for up to TXN__KEYS_TOGETHER keys in any order, at less cost. */
+void txn__conflict_add_all(struct txn__conflict *conflict, const struct base_bytes *keys,
+                           size_t count, uint64_t timestamp);
 /* When a key, or any key in [start, end) (empty end: no end), was last written; 0: not remembered.
  * The answer can be too great. If it is above a
  * read's timestamp, the read has a conflict. A read below the floor cannot be checked. */

@@ -5,6 +5,9 @@
 
 #include "base/bytes.h"
 
+/* So many written keys enter memory together, so that their cache misses overlap. */
+enum { TXN__KEYS_TOGETHER = 32 };
+
 /* The place just before a key, or just past it, in the scan's direction. It is the key itself or
  * the next possible key, in `arena`. */
 struct base_bytes txn__place(struct base_arena *arena, struct base_bytes key, bool descending,

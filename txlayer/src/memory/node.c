@@ -5,8 +5,11 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/codec.h"
+
 enum {
     LINE_BYTES = 64, /* of the processor's cache */
+    PREFETCHED_KEY_BYTES = 16 * LINE_BYTES,
     SLOT_BYTES = sizeof(struct txn__slot) + sizeof(uint16_t),
 };
 
@@ -46,6 +49,8 @@ static struct base_bytes suffix_of(const struct txn__node *node, struct base_byt
 static uint32_t head_of(struct base_bytes suffix)
 {
     uint32_t head = 0;
+    if (suffix.len >= sizeof(head))
+        return __builtin_bswap32(base_get_le32(suffix.data));
     for (size_t i = 0; i < sizeof(head); i++)
         head = head << 8 | (i < suffix.len ? suffix.data[i] : 0);
     return head;
@@ -107,11 +112,19 @@ void txn__node_unpack(const struct txn__node *node, struct base_arena *arena,
         items[i] = (struct txn__item){ txn__node_key(node, i, arena), node->slots[i] };
 }
 
+void txn__node_prefetch(const struct txn__node *node)
+{
+    size_t front = sizeof(*node) + (node->count + 1u) * sizeof(struct txn__slot);
+    size_t back = MIN(MIN(node->key_bytes + LINE_BYTES, node->size), PREFETCHED_KEY_BYTES);
+    for (size_t at = LINE_BYTES; at < MIN(front + LINE_BYTES, node->size); at += LINE_BYTES)
+        __builtin_prefetch((const uint8_t *)node + at);
+    for (size_t offset = 1; offset < back; offset += LINE_BYTES)
+        __builtin_prefetch(from_end(node, offset));
+}
+
 size_t txn__node_find(const struct txn__node *node, struct base_bytes key, bool *equal)
 {
     size_t low = 0, high = node->count;
-    for (size_t i = 0; i < high * sizeof(struct txn__slot); i += LINE_BYTES)
-        __builtin_prefetch((const uint8_t *)node->slots + i);
     *equal = false;
     if (!base_bytes_starts_with(key, prefix_of(node)))
         return high - 1;

@@ -36,6 +36,8 @@ struct txn__node *txn__node_pack(const struct txn__item *items, size_t count, bo
 void txn__node_unpack(const struct txn__node *node, struct base_arena *arena,
                       struct txn__item *items);
 struct base_bytes txn__node_key(const struct txn__node *node, size_t at, struct base_arena *arena);
+/* Starts to load the node into the processor's cache. It reads the node's header. */
+void txn__node_prefetch(const struct txn__node *node);
 /* Returns the last slot at or below `key`, which must not be below the node's first key. */
 size_t txn__node_find(const struct txn__node *node, struct base_bytes key, bool *equal);
 /* Inserts an item, and may move the node. False: the key lacks the prefix, so pack a new node. */

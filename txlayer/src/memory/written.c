@@ -62,6 +62,7 @@ uint64_t txn__written_key(const struct txn__written *written, struct base_bytes 
 {
     for (const struct txn__node *node = written->root; node;) {
         bool equal;
+        txn__node_prefetch(node);
         const struct txn__slot *slot = &node->slots[txn__node_find(node, key, &equal)];
         if (node->is_leaf)
             return equal ? slot->timestamp : slot->between;
@@ -82,6 +83,7 @@ static struct overlap overlap_of(const struct txn__node *node, const struct base
 {
     struct overlap overlap = { 0, node->count, true };
     bool equal;
+    txn__node_prefetch(node);
     if (start)
         overlap.first = txn__node_find(node, *start, &overlap.has_first);
     if (end) {
@@ -212,17 +214,109 @@ static struct txn__node *put_below(struct txn__written *written, struct txn__nod
     return insert(written, link, at + 1, parent_item(written, upper));
 }
 
-void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp)
+static void put_from_root(struct txn__written *written, struct base_bytes key, uint64_t timestamp)
 {
-    BASE_ASSERT(key.len <= UINT16_MAX);
-    if (!written->root)
-        written->root = node_new(written, &(struct txn__item){ 0 }, 1, true);
-    written->newest = MAX(written->newest, timestamp);
     struct txn__node *upper = put_below(written, &written->root, key, timestamp);
     if (upper) {
         struct txn__item halves[] = { parent_item(written, written->root),
                                       parent_item(written, upper) };
         written->root = node_new(written, halves, 2, false);
+    }
+}
+
+/* Ascending keys that all belong below one node. */
+struct run {
+    struct txn__node **link;
+    const struct base_bytes *keys;
+    size_t count;
+};
+
+struct runs {
+    size_t count;
+    struct run at[TXN__KEYS_TOGETHER];
+};
+
+/* Divides a run among the children of its inner node, and gives their slots the timestamp. */
+static void divide(struct run run, uint64_t timestamp, struct runs *below)
+{
+    struct txn__node *node = *run.link;
+    bool equal;
+    size_t last = txn__node_find(node, run.keys[run.count - 1], &equal), at = SIZE_MAX;
+    for (size_t i = 0; i < run.count; i++) {
+        size_t before = at;
+        at = at == last || i + 1 == run.count ? last : txn__node_find(node, run.keys[i], &equal);
+        if (at != before) {
+            struct txn__slot *slot = &node->slots[at];
+            slot->timestamp = MAX(slot->timestamp, timestamp);
+            __builtin_prefetch(slot->child);
+            below->at[below->count++] = (struct run){ &slot->child, &run.keys[i], 0 };
+        }
+        below->at[below->count - 1].count++;
+    }
+}
+
+/* Takes all runs down to their leaves, level by level. A large tree is not in the processor's
+ * cache, and in this order the misses overlap (Chen et al., ICDE'04, group prefetching). */
+static void descend(struct runs *runs, uint64_t timestamp)
+{
+    while (!(*runs->at[0].link)->is_leaf) {
+        struct runs below;
+        below.count = 0;
+        for (size_t i = 0; i < runs->count; i++)
+            divide(runs->at[i], timestamp, &below);
+        runs->count = below.count;
+        for (size_t i = 0; i < below.count; i++) {
+            runs->at[i] = below.at[i];
+            txn__node_prefetch(*below.at[i].link);
+        }
+    }
+}
+
+/* Puts the keys for which their leaves have room. It changes no inner node's layout, so all links
+ * stay valid. */
+static void fill_leaves(struct txn__written *written, struct runs *runs, uint64_t timestamp)
+{
+    for (size_t i = 0; i < runs->count; i++) {
+        struct run *run = &runs->at[i];
+        for (; run->count && (*run->link)->count < SLOTS_MAX; run->count--)
+            put_below(written, run->link, *run->keys++, timestamp);
+    }
+}
+
+/* Puts the next key of each run that has met a full leaf. A split moves slots, and computes their
+ * timestamps anew. So the remaining keys begin at the root again. */
+static void split_leaves(struct txn__written *written, struct runs *runs, uint64_t timestamp)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < runs->count; i++) {
+        struct run run = runs->at[i];
+        if (run.count)
+            put_from_root(written, run.keys[0], timestamp);
+        if (run.count > 1)
+            runs->at[left++] = (struct run){ &written->root, run.keys + 1, run.count - 1 };
+    }
+    runs->count = left;
+}
+
+void txn__written_put(struct txn__written *written, const struct base_bytes *keys, size_t count,
+                      uint64_t timestamp)
+{
+    struct runs runs;
+    BASE_ASSERT(count <= TXN__KEYS_TOGETHER);
+    if (!written->root)
+        written->root = node_new(written, &(struct txn__item){ 0 }, 1, true);
+    written->newest = MAX(written->newest, timestamp);
+    runs.count = 0;
+    for (size_t i = 0; i < count; i++) {
+        BASE_ASSERT(keys[i].len <= UINT16_MAX);
+        if (!i || base_bytes_cmp(keys[i - 1], keys[i]) > 0)
+            runs.at[runs.count++] = (struct run){ &written->root, &keys[i], 0 };
+        runs.at[runs.count - 1].count++;
+    }
+    while (runs.count) {
+        descend(&runs, timestamp);
+        fill_leaves(written, &runs, timestamp);
+        split_leaves(written, &runs, timestamp);
     }
     base_arena_reset(&written->scratch);
 }
@@ -319,6 +413,7 @@ bool txn__written_thin(struct txn__written *written, uint64_t expired, uint64_t 
             link = &node->slots[at].child;
         }
     }
+    txn__node_prefetch(*link);
     thin_leaf(written, link, expired, old);
     base_buf_set(&written->hand, next);
     base_arena_reset(&written->scratch);

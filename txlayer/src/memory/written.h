@@ -21,8 +21,10 @@ struct txn__written {
 
 /* Forgets all writes, and frees all memory. */
 void txn__written_clear(struct txn__written *written);
-/* Records a write of a key of less than 64 KiB. The key's timestamp never falls. */
-void txn__written_put(struct txn__written *written, struct base_bytes key, uint64_t timestamp);
+/* Records a write of up to TXN__KEYS_TOGETHER keys, each of less than 64 KiB. They may have any
+ * order, but ascending ones cost less. A key's timestamp never falls. */
+void txn__written_put(struct txn__written *written, const struct base_bytes *keys, size_t count,
+                      uint64_t timestamp);
 /* Thins the next leaf. It forgets writes up to `expired`. Of the keys that were last written up to
  * `old`, it removes those whose neighbours are most alike. True: that leaf was the last, so the
  * next call begins another round. */

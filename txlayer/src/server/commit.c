@@ -134,7 +134,6 @@ static CH_WAITS void enter(struct txn__lead *lead, struct txn__flight *flight,
                            const request_t *request, const struct txn__logged *txn,
                            uint64_t timestamp)
 {
-    struct base_buf full = { 0 };
     size_t from = flight->body.len;
     /* T1, T2: later timestamps, and the limit that this batch has yet to get, will be greater. */
     BASE_ASSERT(timestamp && timestamp <= lead->oracle.last && !flight->limit);
@@ -142,14 +141,7 @@ static CH_WAITS void enter(struct txn__lead *lead, struct txn__flight *flight,
     base_buf_put_bytes(&flight->body, ch_bytes_of(request->transaction));
     txn__logged_stamp(flight->body.data + from, timestamp);
     txn__ids_add(lead->flying, txn->id, flight->number);
-    for (size_t i = 0; i < txn->write_count; i++) {
-        base_buf_clear(&full);
-        txn__full_key(txn->database, txn->writes[i].key, &full);
-        txn__conflict_add(lead->conflict, base_buf_bytes(&full), timestamp);
-        if (i % TXN__LOOK_ROWS == TXN__LOOK_ROWS - 1)
-            ch_yield_if_long();
-    }
-    base_buf_free(&full);
+    txn__lead_note_writes(lead, txn, timestamp);
 }
 
 /* The lane keeps the claim from here on, whether the caller waits or not. */

@@ -92,31 +92,75 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     return lead;
 }
 
+/* The full keys of `count` writes of a transaction, from the write `first` on. */
+struct full_keys {
+    size_t first, count;
+    struct base_bytes at[TXN__KEYS_TOGETHER];
+    struct base_buf bytes;
+};
+
+/* Goes on to the next writes. False: there are none, and the memory is freed. */
+static CH_WAITS bool next_keys(const struct txn__logged *txn, struct full_keys *keys)
+{
+    keys->first += keys->count;
+    keys->count = MIN(txn->write_count - keys->first, TXN__KEYS_TOGETHER);
+    if (keys->first && keys->first % TXN__LOOK_ROWS == 0)
+        ch_yield_if_long();
+    if (!keys->count) {
+        base_buf_free(&keys->bytes);
+        return false;
+    }
+    const struct txn__logged_write *writes = &txn->writes[keys->first];
+    size_t prefix = txn->database.len + 1, bytes = 0;
+    for (size_t i = 0; i < keys->count; i++) {
+        __builtin_prefetch(writes[i].key.data);
+        bytes += prefix + writes[i].key.len;
+    }
+    base_buf_clear(&keys->bytes);
+    base_buf_reserve(&keys->bytes, bytes); /* so no key moves */
+    for (size_t i = 0; i < keys->count; i++) {
+        keys->at[i] = base_bytes(keys->bytes.data + keys->bytes.len, prefix + writes[i].key.len);
+        txn__full_key(txn->database, writes[i].key, &keys->bytes);
+    }
+    return true;
+}
+
+void txn__lead_note_writes(struct txn__lead *lead, const struct txn__logged *txn,
+                           uint64_t timestamp)
+{
+    for (struct full_keys keys = { 0 }; next_keys(txn, &keys);)
+        txn__conflict_add_all(lead->conflict, keys.at, keys.count, timestamp);
+}
+
+static CH_WAITS void take_rows(struct txn__lead *lead, const struct txn__logged *txn,
+                               struct txn__version **versions)
+{
+    bool bulk = txn__bulk_rows(lead, txn) > 0;
+    for (struct full_keys keys = { 0 }; next_keys(txn, &keys);) {
+        const struct txn__logged_write *writes = &txn->writes[keys.first];
+        for (size_t i = 0; i < keys.count; i++)
+            txn__rows_prefetch(lead->rows, keys.at[i]);
+        for (size_t i = 0; i < keys.count; i++)
+            *versions++ = txn__rows_put(lead->rows, keys.at[i], txn->timestamp, writes[i].is_delete,
+                                        writes[i].value, bulk);
+    }
+}
+
 static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__logged *txn,
                                       bool unwritten, struct txn__version **versions)
 {
-    struct base_buf key = { 0 };
-    bool bulk = txn__bulk_rows(lead, txn) > 0, puts = false;
+    bool puts = false;
     if (unwritten && !lead->delegate)
         txn__lane_count(lead, txn);
-    for (size_t w = 0; w < txn->write_count; w++) {
-        const struct txn__logged_write *write = &txn->writes[w];
-        base_buf_clear(&key);
-        txn__full_key(txn->database, write->key, &key);
-        struct base_bytes full = base_buf_bytes(&key);
-        if (unwritten)
-            versions[w] = txn__rows_put(lead->rows, full, txn->timestamp, write->is_delete,
-                                        write->value, bulk);
-        puts = puts || !write->is_delete;
-        if (!lead->flight_count) /* else it was noted when the batch was made */
-            txn__conflict_add(lead->conflict, full, txn->timestamp);
-        if (w % TXN__LOOK_ROWS == TXN__LOOK_ROWS - 1)
-            ch_yield_if_long();
-    }
+    if (!lead->flight_count) /* else they were noted when the batch was made */
+        txn__lead_note_writes(lead, txn, txn->timestamp);
+    if (unwritten)
+        take_rows(lead, txn, versions);
     txn__horizons_changed(lead, txn->database, txn->timestamp);
+    for (size_t w = 0; w < txn->write_count && !puts; w++)
+        puts = !txn->writes[w].is_delete;
     if (puts && lead->records_changes)
         txn__changes_add(&lead->changes, txn->database);
-    base_buf_free(&key);
 }
 
 struct base_status txn__lead_take(struct txn__lead *lead, struct txn__batch *batch)

@@ -195,6 +195,9 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard);
 /* Takes a decided batch into memory. Call it for all batches of the shard, in order. */
 struct base_status txn__lead_take(struct txn__lead *lead,
                                   struct txn__batch *batch) CH_WAITS BASE_MUST_CHECK;
+/* Adds a commit's writes to the conflict index. */
+void txn__lead_note_writes(struct txn__lead *lead, const struct txn__logged *txn,
+                           uint64_t timestamp) CH_WAITS;
 void txn__lead_ref(struct txn__lead *lead);
 void txn__lead_unref(struct txn__lead *lead);
 /* Ends the term at once. Nothing is acknowledged any more, and every waiter gets UNAVAILABLE. The
