@@ -67,11 +67,6 @@ Test(bulk, loaders_keep_the_pace_of_the_table)
     run(overload, 1, NULL);
 }
 
-static void use_small_limits(struct ch_env *server_env, const struct world_server *server)
-{
-    OK(ch_fault_set(server_env, "txlayer_small_bulk", "fail"));
-}
-
 static void stall(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -88,7 +83,7 @@ static void stall(void *arg)
 Test(bulk, a_stalled_table_stops_only_loaders)
 {
     /* The client waits out each refusal, so its caller never sees RESOURCE_EXHAUSTED. */
-    world_on_start = use_small_limits;
+    world_on_start = world_use_small_bulk;
     run(stall, 1, NULL);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/fault.h"
 #include "chassis/log.h"
 #include "chassis/version.h"
 #include "server/server.h"
@@ -43,6 +44,11 @@ static int server_main(struct ch_env *env, void *arg)
     if (world_on_start)
         world_on_start(env, server);
     return ch_service_main(env, &args);
+}
+
+void world_use_small_bulk(struct ch_env *env, const struct world_server *server)
+{
+    BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_small_bulk", "fail")));
 }
 
 void world_start(struct world *world, size_t i)

@@ -62,6 +62,7 @@ static void run_seed(uint64_t seed)
                                   "--spread-every=2s",
                                   seed % 4 == 0 ? WORLD_WITNESS : NULL,
                                   NULL };
+    world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk : NULL;
     struct run run = { world_new(seed, zones, 3, extra), (unsigned)(mix >> 40) & NEMESIS_ALL };
     if (horizons)
         world_take_horizons(run.world);

@@ -59,6 +59,7 @@ static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
                                   seed % 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",
                                   zones > 1 && seed % 2 ? WORLD_WITNESS : NULL,
                                   NULL };
+    world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk : NULL;
     struct run run = { .kinds = kinds };
     run.world = world_new(seed, zones, zones > 1 || seed % 5 ? 3 : 1, extra);
     if (horizons)
