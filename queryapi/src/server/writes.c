@@ -104,7 +104,7 @@ static int write_order(const void *a, const void *b)
  * paths there, which then stay in the processor's cache. Other fibers run between two runs. */
 static CH_WAITS void sort_writes(struct qry_committing *c)
 {
-    enum { RUN_MIN = 256, RUN_MAX = 16384 };
+    enum { RUN_MIN = 32, RUN_MAX = 16384 };
     for (size_t at = 0; at + RUN_MIN <= c->write_count; at += RUN_MAX) {
         size_t rest = c->write_count - at;
         qsort(c->writes + at, rest < RUN_MAX ? rest : RUN_MAX, sizeof(*c->writes), write_order);
