@@ -9,7 +9,20 @@
 #include "metadata/subset.h"
 #include "server/server.h"
 
-/* Tells the sample of keys (chassis/heat.h) of a row, if its table is a user's. */
+/* The log appends what is queued at a yield, and an append is costly. */
+enum { TAB_WRITES_A_YIELD = 16 };
+
+/* Whether a write of several rows takes no further row. */
+static inline bool tab_write_is_full(const struct tab_write *write)
+{
+    enum { SEVERAL_BYTES = 64 << 10 };
+    size_t bytes = write->edit.bytes.len;
+    return bytes > SEVERAL_BYTES || bytes > write->tablet->store->memtable_bytes / 2;
+}
+
+/* The sample of keys (chassis/heat.h) covers only users' tables. */
+bool tab_heat_covers(const struct tab_schema *schema);
+/* Tells that sample of a row, if it covers the table. */
 void tab_heat_count(struct ch_env *env, const struct tab_schema *schema, struct base_bytes row,
                     bool write);
 /* The table that a read is for, checked. UNIMPLEMENTED: it names a materialized view. */

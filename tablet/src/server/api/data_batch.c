@@ -5,8 +5,6 @@
  * service. Then come rounds. Entries whose rows are here are queued for the log tablet by tablet,
  * several in one write where that is possible. The others are sent to their servers, one call for
  * each, side by side. An entry whose tablet has moved stays for the next round. */
-#include <sys/param.h>
-
 #include "base/search.h"
 #include "client/batch.h"
 #include "data.h"
@@ -15,10 +13,8 @@ enum {
     REPLY_ENTRIES = 5000,
     PEERS_A_ROUND = 64,
     ADVICE_PERIOD_S = 10,
-    SEVERAL_BYTES = 64 << 10,     /* a write of this size takes no further row */
     SEVERAL_KEY_BYTES = 16 << 10, /* an entry with more copies of its key is written by itself */
-    ROUTES_A_YIELD = 256,
-    WRITES_A_YIELD = 16 /* the log appends what is queued at a yield, and an append is costly */
+    ROUTES_A_YIELD = 256
 };
 
 struct entry {
@@ -157,8 +153,7 @@ static struct entry *encode_several(struct batch *batch, struct tab_tablet *tabl
     struct tab_store *store = tablet->store;
     struct tab_edit *edit = &write->edit;
     int64_t now_us = ch_wall_us(store->env);
-    size_t bytes_max = MIN(SEVERAL_BYTES, store->memtable_bytes / 2);
-    for (; may_share(entry) && edit->bytes.len <= bytes_max; entry = entry->next) {
+    for (; may_share(entry) && !tab_write_is_full(write); entry = entry->next) {
         size_t len = edit->bytes.len;
         uint32_t count = edit->count;
         tab_heat_count(store->env, tablet->schema, ch_bytes_of(entry->proto->row_key), true);
@@ -212,7 +207,7 @@ static CH_WAITS void write_here(struct batch *batch)
 {
     for (size_t i = 0, writes = 0; i < batch->tablet_count; i++) {
         for (struct entry *entry = batch->tablets[i].first; entry && !ch_cancelled();) {
-            if (++writes % WRITES_A_YIELD == 0 || !may_share(entry))
+            if (++writes % TAB_WRITES_A_YIELD == 0 || !may_share(entry))
                 ch_yield_if_long();
             entry = write_some(batch, batch->tablets[i].tablet, entry);
         }

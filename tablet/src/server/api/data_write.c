@@ -27,12 +27,17 @@ struct base_status tab_may_add(struct tab_server *server, const struct ch_call *
     return tab_space_check(&server->store.space);
 }
 
+bool tab_heat_covers(const struct tab_schema *schema)
+{
+    struct base_bytes table = base_bytes_str(schema->name);
+    return base_bytes_starts_with(table, BASE_BYTES_LIT("projects/")) &&
+           !base_bytes_starts_with(table, BASE_BYTES_LIT(TAB_OWN_INSTANCE "/"));
+}
+
 void tab_heat_count(struct ch_env *env, const struct tab_schema *schema, struct base_bytes row,
                     bool write)
 {
-    struct base_bytes table = base_bytes_str(schema->name);
-    if (!base_bytes_starts_with(table, BASE_BYTES_LIT("projects/")) ||
-        base_bytes_starts_with(table, BASE_BYTES_LIT(TAB_OWN_INSTANCE "/")) || !ch_heat_count(env))
+    if (!tab_heat_covers(schema) || !ch_heat_count(env))
         return;
     struct base_arena arena = { 0 };
     ch_heat_keep(env, schema->name, row, base_bytes_show(&arena, row, 100), write);
