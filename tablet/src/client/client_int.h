@@ -1,4 +1,4 @@
-/* client_int.h: the client, as client.c and snapshot.c share it. */
+/* client_int.h: the client, as client.c, snapshot.c and put.c share it. */
 #ifndef TAB_CLIENT_INT_H
 #define TAB_CLIENT_INT_H
 
@@ -11,6 +11,7 @@ struct tab_client {
     struct tab_owners *owners;
     struct tab_page_server *page_servers; /* by address */
     struct ch_gate gate;                  /* calls that reads share */
+    ch_time writes_plain_until;           /* a server did not know WriteRun */
 };
 
 void tab_page_servers_free(struct tab_client *client) CH_WAITS;

@@ -1,6 +1,7 @@
 /* mutation.c: see mutation.h. Codes and texts are the public service's. */
 #include "mutation.h"
 
+#include "base/run.h"
 #include "sstable/key.h"
 #include "rowread.h"
 
@@ -121,6 +122,13 @@ struct base_status tab_qualifier_check(ProtobufCBinaryData qualifier)
     return BASE_STATUS_OK;
 }
 
+static struct base_status check_value(size_t len)
+{
+    if (len > TAB_CELL_MAX)
+        return INVALID("Cell value is %zu bytes; the limit is %d", len, TAB_CELL_MAX);
+    return BASE_STATUS_OK;
+}
+
 /* A timestamp that a client library took from its clock is rounded down. A timestamp that a person
  * set is left as it is, and refused if it is too fine. */
 static int64_t cell_time(const struct tab_schema *schema,
@@ -140,8 +148,7 @@ static struct base_status set_cell(const struct tab_schema *schema, struct base_
 {
     BASE_TRY(check_granularity(schema, timestamp_us));
     BASE_TRY(tab_qualifier_check(set->column_qualifier));
-    if (set->value.len > TAB_CELL_MAX)
-        return INVALID("Cell value is %zu bytes; the limit is %d", set->value.len, TAB_CELL_MAX);
+    BASE_TRY(check_value(set->value.len));
     const struct tab_family *family = tab_schema_family(schema, ch_bytes_of(set->family_name));
     if (!family)
         return tab_no_family(schema, row);
@@ -282,4 +289,42 @@ struct base_status tab_mutations_fit(const struct tab_schema *schema, struct bas
         }
     }
     return status;
+}
+
+/* ---- runs ---- */
+
+struct base_status tab_run_check(const struct tab_schema *schema, struct base_bytes run,
+                                 size_t *count)
+{
+    size_t key_len = 0;
+    size_t key_bytes = 0;
+    *count = 0;
+    do {
+        struct base_run_row row;
+        if (!base_run_take(&run, &row) || row.shared > key_len)
+            return INVALID("Row %zu of the run is malformed", *count);
+        key_len = row.shared + row.rest.len;
+        key_bytes += key_len;
+        if (key_len == 0 || key_len > TAB_ROW_KEY_MAX)
+            return INVALID("Row key is %zu bytes; it must have 1 to %d", key_len, TAB_ROW_KEY_MAX);
+        if (++*count > TAB_MUTATIONS_MAX || key_bytes > TAB_KEY_COPIES_MAX)
+            return INVALID("A run may have at most %d rows, and %d bytes of keys",
+                           TAB_MUTATIONS_MAX, TAB_KEY_COPIES_MAX);
+        BASE_TRY(check_granularity(schema, row.timestamp_us));
+        BASE_TRY(check_value(row.value.len));
+    } while (run.len > 0);
+    return BASE_STATUS_OK;
+}
+
+bool tab_run_next(struct tab_run_reader *reader)
+{
+    struct base_run_row row;
+    if (!base_run_take(&reader->rest, &row))
+        return false;
+    BASE_ASSERT(row.shared <= reader->row.len);
+    reader->row.len = row.shared;
+    base_buf_put_bytes(&reader->row, row.rest);
+    reader->value = row.value;
+    reader->timestamp_us = row.timestamp_us;
+    return true;
 }

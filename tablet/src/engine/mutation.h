@@ -1,5 +1,6 @@
-/* mutation.h: turns google.bigtable.v2.Mutation into entries. Everything is checked before anything
- * is written, so a row operation is done wholly or not at all. No function here waits. */
+/* mutation.h: turns google.bigtable.v2.Mutation, or a run of cells, into entries. Everything is
+ * checked before anything is written, so a row operation is done wholly or not at all. No function
+ * here waits. */
 #ifndef TAB_MUTATION_H
 #define TAB_MUTATION_H
 
@@ -62,5 +63,19 @@ struct base_status tab_family_check(const struct tab_schema *schema, struct base
 /* NOT_FOUND with the service's text. */
 struct base_status tab_no_family(const struct tab_schema *schema,
                                  struct base_bytes row) BASE_MUST_CHECK;
+
+/* ---- runs (base/run.h) ---- */
+/* Counts the rows. INVALID_ARGUMENT: the run is malformed, MutateRows would refuse its cells, one
+ * of them asks for the server's time, or its whole keys exceed TAB_KEY_COPIES_MAX. */
+struct base_status tab_run_check(const struct tab_schema *schema, struct base_bytes run,
+                                 size_t *count) BASE_MUST_CHECK;
+struct tab_run_reader {
+    struct base_bytes rest; /* of a run that has passed tab_run_check */
+    struct base_buf row;    /* the caller frees it */
+    struct base_bytes value;
+    int64_t timestamp_us;
+};
+/* Moves to the next row. False: there is none. */
+bool tab_run_next(struct tab_run_reader *reader);
 
 #endif

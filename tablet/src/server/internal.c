@@ -466,6 +466,7 @@ void tab_register_internal(struct tab_server *server)
         ON(READ_ROW) = tab_on_read_row,
         ON(READ_PAGES) = tab_on_read_pages,
         ON(SET_HORIZON) = tab_on_set_horizon,
+        ON(WRITE_RUN) = tab_on_write_run,
         ON(REPORT) = tab_on_report,
         ON(SORT_LOG) = tab_on_sort_log,
         ON(META_SCAN) = on_meta_scan,

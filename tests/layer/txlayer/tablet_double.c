@@ -7,6 +7,7 @@
 
 #include "chassis/proto.h"
 #include "chassis/sim.h"
+#include "../../../tablet/src/client/put_plain.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet/drop.h"
 #include "base/run.h"
@@ -274,6 +275,12 @@ struct base_status tab_mutate_rows(struct tab_client *client,
     client->tablet->counts.mutate_rows++;
     client->tablet->counts.mutations += request->n_entries;
     return effect(client, request, deadline, run_mutate_rows, &matched);
+}
+
+struct base_status tab_put_cells(struct tab_client *client, const struct tab_put *put,
+                                 ch_time deadline)
+{
+    return tab_plain_put(client, put, deadline);
 }
 
 static void run_drop(struct tablet_double *tablet, const void *message, uint64_t seed,

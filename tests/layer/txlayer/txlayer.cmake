@@ -2,7 +2,8 @@
 if(TARGET txlayer_core AND TARGET chassis)
   add_library(txlayer_doubles STATIC ${CMAKE_CURRENT_LIST_DIR}/tablet_double.c
     ${CMAKE_CURRENT_LIST_DIR}/tablet_double_store.c ${CMAKE_CURRENT_LIST_DIR}/tablet_double_versions.c ${CMAKE_CURRENT_LIST_DIR}/world.c
-    ${CMAKE_SOURCE_DIR}/tablet/src/client/snapshot_plain.c ${CMAKE_SOURCE_DIR}/tablet/src/client/rowset.c)
+    ${CMAKE_SOURCE_DIR}/tablet/src/client/snapshot_plain.c ${CMAKE_SOURCE_DIR}/tablet/src/client/put_plain.c
+    ${CMAKE_SOURCE_DIR}/tablet/src/client/rowset.c)
   target_include_directories(txlayer_doubles PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/tablet/include
     PRIVATE ${CMAKE_SOURCE_DIR}/txlayer/src)
   target_link_libraries(txlayer_doubles PUBLIC txlayer_core txlayer_client chassis names_double proto_bigtable_v2

@@ -253,6 +253,7 @@ Test(sim_cell, long_walks_in_a_swarm_of_faults, .timeout = 30000)
                                           "txlayer spread range counted by the table",
                                           "txlayer scans shared a message",
                                           "tablet reads shared a call",
+                                          "tablet run written",
                                           "tablet page served",
                                           "tablet page counted" };
 

@@ -6,6 +6,7 @@
  *   Cell value: 00 for a delete; 01 and the value otherwise. */
 #include "request.h"
 #include "tables.h"
+#include "tablet/put.h"
 
 enum { MARK_DELETE = 0, MARK_VALUE = 1, SCAN_ROWS_SPARE = 2 };
 enum { ROW_BYTES = 32 }; /* that a row takes in a reply beside its key and value, at most */
@@ -25,24 +26,22 @@ struct base_status txn__data_put(struct txn__tables *tables, const struct txn__c
                                  size_t count, bool reserve, ch_time deadline)
 {
     struct base_arena arena = { 0 };
-    struct txn__mutate mutate;
-    txn__mutate_init(&mutate, &arena, tables->data_name, count);
-    if (reserve)
-        mutate.request->app_profile_id = ch_data_str(TAB_PROFILE_RESERVE);
+    struct tab_put_cell *cells = BASE_NEW_ARRAY(&arena, struct tab_put_cell, count);
     for (size_t i = 0; i < count; i++) {
         const struct txn__logged_write *write = writes[i].write;
-        struct base_bytes row, qualifier;
         size_t len = write->is_delete ? 0 : write->value.len;
         uint8_t *value = base_arena_alloc(&arena, 1 + len);
         value[0] = write->is_delete ? MARK_DELETE : MARK_VALUE;
         if (len)
             memcpy(value + 1, write->value.data, len);
-        txn__key_split(txn__full_key_in(&arena, writes[i].database, write->key), &row, &qualifier);
-        txn__mutate_add(&mutate, row,
-                        txn__set_cell(&arena, qualifier, cell_time(writes[i].timestamp),
-                                      base_bytes(value, 1 + len)));
+        txn__key_split(txn__full_key_in(&arena, writes[i].database, write->key), &cells[i].row,
+                       &cells[i].qualifier);
+        cells[i].value = base_bytes(value, 1 + len);
+        cells[i].timestamp_us = cell_time(writes[i].timestamp);
     }
-    struct base_status status = tab_mutate_rows(tables->client, mutate.request, deadline);
+    const struct tab_put put = { tables->data_name, BASE_BYTES_LIT(TXN__FAMILY), cells, count,
+                                 reserve };
+    struct base_status status = tab_put_cells(tables->client, &put, deadline);
     base_arena_free(&arena);
     return base_status_wrap(status, "apply %zu rows", count);
 }

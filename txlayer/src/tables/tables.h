@@ -23,7 +23,7 @@
 
 enum {
     TXN__ROW_KEY_MAX = 4000, /* of a full key in the row key; the rest is the column's qualifier */
-    TXN__MUTATIONS_MAX = 2000, /* of one MutateRows */
+    TXN__MUTATIONS_MAX = 2000, /* of one write to the table */
     TXN__MUTATE_BYTES_MAX = 4 << 20,
     TXN__TABLE_CALL_MS = 5000,   /* deadline of one call that is tried again */
     TXN__TIMESTAMP_SCALE = 1000, /* cell timestamp = commit timestamp x this: whole ms */
