@@ -116,16 +116,47 @@ bool base_take_lenbytes(struct base_bytes *in, struct base_bytes *out)
     return true;
 }
 
+static inline bool has_zero_byte(uint64_t word)
+{
+    const uint64_t ones = UINT64_MAX / 0xff;
+    return (word - ones) & ~word & ones << 7;
+}
+
+/* Exact for a long string, whose buffer should not double. */
+static inline size_t zeros_at_most(struct base_bytes bytes)
+{
+    enum { SHORT_BYTES = 4096 };
+    if (bytes.len <= SHORT_BYTES)
+        return bytes.len;
+    size_t count = 0;
+    for (size_t i = 0; i < bytes.len; i++)
+        count += bytes.data[i] == 0;
+    return count;
+}
+
+/* Keys are short and have many zeros, so a search for each zero would cost more than this pass. */
 void base_buf_put_ordered(struct base_buf *buf, struct base_bytes bytes)
 {
-    for (const uint8_t *zero; bytes.len && (zero = memchr(bytes.data, 0, bytes.len));) {
-        size_t len = (size_t)(zero - bytes.data) + 1;
-        base_buf_put(buf, bytes.data, len);
-        base_buf_put_u8(buf, 0xff);
-        bytes = base_bytes(bytes.data + len, bytes.len - len);
+    base_buf_reserve(buf, bytes.len + zeros_at_most(bytes) + 2);
+    uint8_t *out = buf->data + buf->len;
+    for (size_t at = 0; at < bytes.len;) {
+        size_t end = at + 8;
+        if (end <= bytes.len && !has_zero_byte(base_get_le64(bytes.data + at))) {
+            memcpy(out, bytes.data + at, 8);
+            out += 8;
+            at = end;
+            continue;
+        }
+        for (end = end < bytes.len ? end : bytes.len; at < end; at++) {
+            uint8_t byte = bytes.data[at];
+            out[0] = byte;
+            out[1] = 0xff; /* it stays only after a zero */
+            out += byte ? 1 : 2;
+        }
     }
-    base_buf_put_bytes(buf, bytes);
-    base_buf_put(buf, "\x00\x01", 2);
+    out[0] = 0;
+    out[1] = 1;
+    buf->len = (size_t)(out - buf->data) + 2;
 }
 
 bool base_take_ordered(struct base_bytes *in, struct base_buf *out)

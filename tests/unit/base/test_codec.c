@@ -133,3 +133,21 @@ Test(codec, bytes_with_a_length_are_taken_only_when_whole)
         base_buf_free(&buf);
     }
 }
+
+Test(codec, an_ordered_string_may_have_zeros_anywhere)
+{
+    static uint8_t text[5000];
+    for (size_t apart = 1; apart < 20; apart++) {
+        for (size_t i = 0; i < sizeof(text); i++)
+            text[i] = (i + 1) % apart ? (uint8_t)(i * 127) : 0;
+        for (size_t len = 0; len < sizeof(text); len += len < 40 ? 1 : 1234) {
+            struct base_buf coded = { 0 }, plain = { 0 };
+            base_buf_put_ordered(&coded, base_bytes(text, len));
+            struct base_bytes rest = base_buf_bytes(&coded);
+            cr_assert(coded.len <= coded.cap && base_take_ordered(&rest, &plain) && !rest.len &&
+                      base_bytes_eq(base_buf_bytes(&plain), base_bytes(text, len)));
+            base_buf_free(&coded);
+            base_buf_free(&plain);
+        }
+    }
+}
