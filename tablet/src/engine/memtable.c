@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "sstable/key.h"
+#include "sstable/key_step.h"
 
 enum { HEIGHT_MAX = 14, BRANCHING_BITS = 2 };
 
@@ -38,6 +38,7 @@ struct tab_memtable {
     uint64_t entries, seq_max, segment, round;
     uint64_t newest; /* the greatest number in a key */
     tab_prefix_marks marks;
+    const tab_prefix_mark *marked; /* of `marks`, the one that was added to last; or NULL */
 };
 
 static struct base_bytes node_key(const struct node *node)
@@ -163,12 +164,18 @@ void tab_memtable_put(struct tab_memtable *memtable, struct base_bytes key, stru
 
 void tab_memtable_mark(struct tab_memtable *memtable, struct base_bytes key)
 {
+    /* Most keys cannot lower their prefix's mark, whatever their kind, and need no parsing. */
+    const tab_prefix_mark *last = memtable->marked;
+    if (last && last->prefix.len && tab_key_cell_time(key) >= last->unmerged_us &&
+        base_bytes_starts_with(key, ch_bytes_of(last->prefix)))
+        return;
     tab_prefix_mark mark = { .prefix = ch_data_of(tab_key_prefix(key)) };
     struct tab_key parsed;
     if (!mark.prefix.len || !tab_key_parse(key, &parsed) || parsed.kind != TAB_CELL)
         return;
     mark.unmerged_us = MAX(parsed.timestamp_us, 1);
     tab_marks_add(&memtable->marks, &mark, &memtable->arena);
+    memtable->marked = tab_mark_find(&memtable->marks, ch_bytes_of(mark.prefix));
 }
 
 const tab_prefix_marks *tab_memtable_marks(const struct tab_memtable *memtable)

@@ -75,6 +75,13 @@ static inline bool tab_key_equal(const uint8_t *a, const uint8_t *b, size_t len)
            base_get_le64(a + len - 8) == base_get_le64(b + len - 8);
 }
 
+/* The timestamp of a cell's key. For any other key the number means nothing. */
+static inline int64_t tab_key_cell_time(struct base_bytes key)
+{
+    const size_t tail = sizeof(int64_t) + sizeof(uint64_t);
+    return key.len < tail ? 0 : (int64_t)(~base_get_be64(key.data + key.len - tail) ^ (1ULL << 63));
+}
+
 /* Whether a key is a cell of a known column, and if so, its timestamp and its number. */
 static inline bool tab_key_is_cell_of(struct base_bytes key, size_t row_len,
                                       struct base_bytes column, int64_t *timestamp_us,

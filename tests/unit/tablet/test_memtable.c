@@ -2,6 +2,7 @@
  * depends on that order. */
 #include "base/codec.h"
 #include "engine/memtable.h"
+#include "sstable/key.h"
 #include "test.h"
 
 enum { KEYS = 20000, RUNS = 400 };
@@ -42,6 +43,30 @@ Test(memtable, runs_of_any_stride_agree_with_a_model)
         }
         if (run % 50 == 0)
             check(memtable, model);
+    }
+    tab_memtable_unref(memtable);
+}
+
+Test(memtable, a_mark_has_the_oldest_cell_of_its_prefix)
+{
+    const struct base_bytes rows[] = { BASE_BYTES_LIT("a\0"), BASE_BYTES_LIT("ab\0"),
+                                       BASE_BYTES_LIT("a") /* has no prefix */ };
+    const struct {
+        size_t row;
+        int64_t time_us, oldest_us[2];
+    } steps[] = { { 0, 50, { 50, 0 } },  { 0, 60, { 50, 0 } },  { 0, 49, { 49, 0 } },
+                  { 2, 10, { 49, 0 } },  { 1, 70, { 49, 70 } }, { 0, 80, { 49, 70 } },
+                  { 1, 60, { 49, 60 } }, { 1, 0, { 49, 1 } } };
+    struct tab_memtable *memtable = tab_memtable_new();
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
+        struct base_buf key = { 0 };
+        tab_key_put_cell(&key, rows[steps[i].row], BASE_BYTES_LIT("f"), 1, BASE_BYTES_EMPTY,
+                         steps[i].time_us, i);
+        tab_memtable_mark(memtable, base_buf_bytes(&key));
+        base_buf_free(&key);
+        for (size_t row = 0; row < 2; row++)
+            cr_assert_eq(tab_mark_find(tab_memtable_marks(memtable), rows[row])->unmerged_us,
+                         steps[i].oldest_us[row], "step %zu", i);
     }
     tab_memtable_unref(memtable);
 }
