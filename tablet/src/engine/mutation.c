@@ -14,17 +14,37 @@ void tab_edit_free(struct tab_edit *edit)
     edit->count = 0;
 }
 
+/* As base_buf_put_lenbytes, into room that is reserved. */
+static inline uint8_t *put_part(uint8_t *at, struct base_bytes part)
+{
+    at = base_run_put_number(at, part.len);
+    if (part.len)
+        memcpy(at, part.data, part.len);
+    return at + part.len;
+}
+
 void tab_edit_put(struct tab_edit *edit, struct base_bytes key, struct base_bytes value)
 {
+    struct base_buf *out = &edit->bytes;
     edit->count++;
-    base_buf_reserve(&edit->bytes, key.len + value.len + 20);
-    base_buf_put_lenbytes(&edit->bytes, key);
-    base_buf_put_lenbytes(&edit->bytes, value);
+    base_buf_reserve(out, key.len + value.len + 20);
+    out->len = (size_t)(put_part(put_part(out->data + out->len, key), value) - out->data);
+}
+
+/* As base_take_lenbytes, without a call if the length has one byte. */
+static inline bool take_part(struct base_bytes *rest, struct base_bytes *part)
+{
+    size_t len = rest->len ? rest->data[0] : 0;
+    if (len >= 0x80 || len >= rest->len)
+        return base_take_lenbytes(rest, part);
+    *part = base_bytes(rest->data + 1, len);
+    *rest = base_bytes(rest->data + 1 + len, rest->len - 1 - len);
+    return true;
 }
 
 bool tab_edit_next(struct base_bytes *rest, struct base_bytes *key, struct base_bytes *value)
 {
-    return rest->len > 0 && base_take_lenbytes(rest, key) && base_take_lenbytes(rest, value);
+    return take_part(rest, key) && take_part(rest, value);
 }
 
 void tab_edit_number(struct tab_edit *edit, uint64_t seq)

@@ -22,38 +22,33 @@ void tab_key_put_row_delete(struct base_buf *out, struct base_bytes row, uint64_
     put_seq(out, seq);
 }
 
+/* Ends with the tag that follows the family. */
 static void put_family(struct base_buf *out, struct base_bytes row, struct base_bytes family,
-                       uint32_t id)
+                       uint32_t id, uint8_t tag)
 {
     base_buf_put_ordered(out, row);
-    base_buf_put_u8(out, TAG_INSIDE);
-    base_buf_put_bytes(out, family);
-    uint8_t tail[1 + ID_BYTES] = { 0, (uint8_t)(id >> 24), (uint8_t)(id >> 16), (uint8_t)(id >> 8),
-                                   (uint8_t)id };
-    base_buf_put(out, tail, sizeof(tail));
+    uint8_t *at = base_buf_extend(out, 1 + family.len + 1 + ID_BYTES + 1);
+    *at++ = TAG_INSIDE;
+    for (size_t i = 0; i < family.len; i++)
+        *at++ = family.data[i];
+    *at++ = 0;
+    base_put_le32(at, __builtin_bswap32(id));
+    at[ID_BYTES] = tag;
 }
 
 void tab_key_put_family_delete(struct base_buf *out, struct base_bytes row,
                                struct base_bytes family, uint32_t id, uint64_t seq)
 {
-    put_family(out, row, family, id);
-    base_buf_put_u8(out, TAG_DELETE);
+    put_family(out, row, family, id, TAG_DELETE);
     put_seq(out, seq);
-}
-
-static void put_column(struct base_buf *out, struct base_bytes row, struct base_bytes family,
-                       uint32_t id, struct base_bytes qualifier)
-{
-    put_family(out, row, family, id);
-    base_buf_put_u8(out, TAG_INSIDE);
-    base_buf_put_ordered(out, qualifier);
 }
 
 void tab_key_put_column_delete(struct base_buf *out, struct base_bytes row,
                                struct base_bytes family, uint32_t id, struct base_bytes qualifier,
                                uint64_t seq)
 {
-    put_column(out, row, family, id, qualifier);
+    put_family(out, row, family, id, TAG_INSIDE);
+    base_buf_put_ordered(out, qualifier);
     base_buf_put_u8(out, TAG_DELETE);
     put_seq(out, seq);
 }
@@ -61,10 +56,12 @@ void tab_key_put_column_delete(struct base_buf *out, struct base_bytes row,
 void tab_key_put_cell(struct base_buf *out, struct base_bytes row, struct base_bytes family,
                       uint32_t id, struct base_bytes qualifier, int64_t timestamp_us, uint64_t seq)
 {
-    put_column(out, row, family, id, qualifier);
-    base_buf_put_u8(out, TAG_INSIDE);
-    base_buf_put_be64(out, ~((uint64_t)timestamp_us ^ (1ULL << 63)));
-    put_seq(out, seq);
+    put_family(out, row, family, id, TAG_INSIDE);
+    base_buf_put_ordered(out, qualifier);
+    uint8_t *at = base_buf_extend(out, 1 + TS_BYTES + SEQ_BYTES);
+    at[0] = TAG_INSIDE;
+    base_put_be64(at + 1, ~((uint64_t)timestamp_us ^ (1ULL << 63)));
+    base_put_be64(at + 1 + TS_BYTES, ~seq);
 }
 
 struct base_bytes tab_key_family_prefix(const struct tab_key *key)
