@@ -1,12 +1,12 @@
 // host.js: the processes and temporary directories of this host, and waiting for them.
 'use strict';
-const { execFile } = require('child_process');
+const { execFile, execFileSync } = require('child_process');
 const fs = require('fs');
 const os = require('os');
 const { setTimeout: sleep } = require('timers/promises');
 const { promisify } = require('util');
 
-const READY_MS_MAX = 180000, POLL_MS = 100, TICKS_PER_S = 100;
+const READY_MS_MAX = 180000, POLL_MS = 100, TICKS_PER_S = 100, SECTOR_BYTES = 512;
 
 // Calls `attempt` until it does not throw.
 async function retry(attempt) {
@@ -46,6 +46,14 @@ function cpuSeconds(pid) {
   return [11, 13].map(user => (fields[user] + fields[user + 1]) / TICKS_PER_S || 0);
 }
 
+// What all processes have written to the device of a directory. NaN: it has none, as in tmpfs.
+// A process's own count, in /proc, is many times too high for small synced writes.
+function deviceBytes(dir) {
+  execFileSync('sync', ['--file-system', dir]);
+  const file = `/sys/dev/block/${execFileSync('stat', ['--printf=%Hd:%Ld', dir])}/stat`;
+  return fs.existsSync(file) ? fs.readFileSync(file, 'utf8').trim().split(/ +/)[6] * SECTOR_BYTES : NaN;
+}
+
 // Like execFile with a promise, but the child does not outlive this process.
 function execute(...args) {
   const ended = promisify(execFile)(...args), kill = () => ended.child.kill('SIGKILL');
@@ -71,4 +79,5 @@ function removeDirectory(dir) {
   else fs.rmSync(dir, { recursive: true, maxRetries: 5 });
 }
 
-module.exports = { retry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, execute, signalAll, makeDirectory, removeDirectory };
+module.exports = {
+  retry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, deviceBytes, execute, signalAll, makeDirectory, removeDirectory };

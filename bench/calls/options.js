@@ -24,7 +24,8 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
     --rounds 3, --seconds 3
   --suites vectors                find_nearest among --rows 20000 vectors of 768 dimensions, with the flags of orders. Operations: load, nearest
   --suites steady                 the orders while and after they are updated. It takes --generator, --cache-bytes, --postgres and these:
-    --phases beside,after,queue,sessions  or some; or long, in which every build has the short retention
+    --phases beside,after,queue,sessions  or some; or long, in which every build has the short retention;
+                                    or writes, the CPU time and bytes of a load and of updates, whose default is --updates 1
     --operations all                or some reads: lookup, query, top, count, sum, export
     --pitr NAME,...                 the builds with point-in-time recovery. A DIR may take part under several names
     --short NAME,...                the builds with the short retention
@@ -97,7 +98,7 @@ const LARGE_OPERATIONS = new Map([
   ['vectors', ['load', 'nearest']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
-const VECTORS_DEFAULTS = { rows: '20000' };
+const VECTORS_DEFAULTS = { rows: '20000' }, WRITES_DEFAULTS = { updates: '1' };
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
 const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
@@ -109,7 +110,7 @@ const FORMS = {
   rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
   queryservers: '1|2', forwarded: 'yes|no', postgres: 'yes|no', resting: 'stopped|running',
   ...Object.fromEntries(Object.keys(STEADY_NUMBERS).map(name => [name, COUNT])),
-  phases: `long|${list(STEADY_LISTS.phases.split(','))}`, updates: list([COUNT]), tasks: list([`${COUNT}00`]),
+  phases: `long|writes|${list(STEADY_LISTS.phases.split(','))}`, updates: list([COUNT]), tasks: list([`${COUNT}00`]),
 };
 
 function parseBuild(word) {
@@ -136,7 +137,8 @@ function parse() {
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
   const options = {
     ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...isSteady && STEADY_DEFAULTS,
-    ...values.suites === 'vectors' && VECTORS_DEFAULTS, ...values, isSteady, builds: positionals.map(parseBuild) };
+    ...values.suites === 'vectors' && VECTORS_DEFAULTS, ...values.phases === 'writes' && WRITES_DEFAULTS,
+    ...values, isSteady, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
   const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady
     : large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);

@@ -13,15 +13,15 @@ const { record } = require('./report');
 const COMMIT_ROWS = 20, WRITERS = 8, READERS = 32, POLLS_MAX = 100, TTL_EVERY_S = 2, ENDLESS_S = 1e6;
 
 const flagsOf = (side, operation, flags) => side.flags({ operation, cold: true, retry: true, outstanding: 1, ...flags });
-const run = (side, operation, flags) => measureCalls(side, flagsOf(side, operation, flags));
+const run = (side, operation, flags, ...deferred) => measureCalls(side, flagsOf(side, operation, flags), ...deferred);
 const runLightly = (side, read, flags) => run(side, `steady-${read}`, { outstanding: READERS, rate: options['read-rate'], ...flags });
 const cpuOf = result => sum(Object.values(result.kinds));
 const writerFlags = side => ({ outstanding: WRITERS, 'first-row': side.updates % side.rows });
 const commitRate = () => options['write-rate'] / COMMIT_ROWS;
 
 // Updates the orders in turn, and goes on where the side's last writers have stopped.
-async function update(side, flags) {
-  const result = await run(side, 'steady-update', { ...writerFlags(side), ...flags });
+async function update(side, flags, defers) {
+  const result = await run(side, 'steady-update', { ...writerFlags(side), ...flags }, defers);
   side.updates += result.done * COMMIT_ROWS;
   return result;
 }

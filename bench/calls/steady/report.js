@@ -1,7 +1,7 @@
 // report.js: keeps and prints the results of the suite steady. A result maps headings to numbers.
 'use strict';
 const options = require('../options');
-const { column, show, median, printTable } = require('../report');
+const { column, show, median, spread, printTable } = require('../report');
 
 const READ_FIGURES = {
   'CPU, us': "the servers' CPU in us for a read at saturation; beside the writers it includes theirs",
@@ -9,6 +9,7 @@ const READ_FIGURES = {
   'light p50, us': 'median latency in us at the light rate',
   'light p99, us': 'p99 in us at the light rate',
 };
+const COMPARED = ['orders/s', 'p50, us', 'CPU, us', 'logs, B', 'device, B'];
 
 const cells = (headings, cell) => Object.fromEntries(headings.map(heading => [heading, cell(heading)]));
 const valuesOf = (side, name, heading) => column(side.results[name] ?? [], heading).filter(Number.isFinite);
@@ -34,7 +35,19 @@ function printRows(title, rows) {
 const rowOf = (side, label, name, base) =>
   ({ '': label, ...cells(Object.keys(side.results[name]?.[0] ?? {}), heading => cellOf(side, name, heading, base)) });
 
+function printWrites(sides) {
+  console.log(`\n== Summary, after ${Math.round(process.uptime())} s. CPU times and bytes are for each order, on all replicas. "x" is the ratio to the first row.`);
+  const cell = (side, name, heading) => {
+    const values = valuesOf(side, name, heading), ratio = median(values) / median(valuesOf(sides[0], name, heading));
+    if (!COMPARED.includes(heading)) return show(median(values));
+    return (values.length > 1 ? spread(values) : show(values[0])) + (side === sides[0] ? '' : ` x${show(ratio)}`);
+  };
+  for (const name of new Set(sides.flatMap(side => Object.keys(side.results))))
+    printRows(name, sides.map(side => ({ '': side.name, ...cells(Object.keys(side.results[name]?.[0] ?? {}), heading => cell(side, name, heading)) })));
+}
+
 function printSummary(sides) {
+  if (options.phases.includes('writes')) return printWrites(sides);
   console.log(`\n== Summary, after ${Math.round(process.uptime())} s. "x" is a median's ratio to the side's first row. The first round's ratio is in brackets.`);
   for (const [heading, title] of Object.entries(READ_FIGURES))
     printRows(title, sides.flatMap(side => ['fresh', 'beside', 'after'].map((phase, index) => ({

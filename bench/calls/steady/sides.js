@@ -3,9 +3,10 @@
 const options = require('../options');
 const { OrdersPostgres } = require('../orders/postgres');
 const { OrdersStrata } = require('../orders/strata');
+const { sum } = require('../report');
 const { PROJECT } = require('../strata');
 
-const DATABASE = `projects/${PROJECT}/databases/(default)`;
+const DATABASE = `projects/${PROJECT}/databases/(default)`, REPLICAS = 3;
 
 class SteadyStrata extends OrdersStrata {
   get txserverSettings() {
@@ -27,6 +28,17 @@ class SteadyStrata extends OrdersStrata {
     if (!reply.ok) throw new Error(`the time to live was refused: ${text}`);
   }
 
+  // No metric counts the tablets' logs, but only they and SSTables are appended to the blockstore.
+  writtenBytes() {
+    const block = this.cluster.metrics('blockserver'), tablet = this.cluster.metrics('tabletserver');
+    const [flushes, compactions] = ['flushed', 'rewritten'].map(how => REPLICAS * sum(tablet(`strata_tablet_${how}_bytes_total`)));
+    const logs = {
+      'Raft log': this.cluster.metric('txserver', 'strata_consensus_bytes_total'),
+      'tablet log': sum(block('strata_blockserver_appended_bytes_total')) - flushes - compactions,
+      'block journal': sum(block('strata_blockserver_journal_bytes_total')) };
+    return { logs, files: { flushes, compactions } };
+  }
+
   expired = () => this.cluster.metric('queryserver', 'strata_queryapi_expired_total');
   cachedScans = () => this.cluster.metric('txserver', 'strata_txlayer_cached_scans_total');
   rowsRead = () => this.cluster.metric('tabletserver', 'strata_tablet_rows_read_total');
@@ -39,6 +51,7 @@ class SteadyPostgres extends OrdersPostgres {
     this.sql('CREATE TABLE tasks (id bigint PRIMARY KEY, state int NOT NULL); CREATE INDEX ON tasks (state, id);');
   }
 
+  writtenBytes = () => ({ logs: { WAL: 2 * this.sql("SELECT pg_current_wal_lsn() - '0/0'") } }); // with the standby's
   cachedScans = () => NaN;
   rowsRead = () => NaN;
   dataBytes = () => Number(this.sql("SELECT pg_total_relation_size('orders')"));

@@ -11,6 +11,7 @@ const { opened, noteMemory, close } = require('../turns');
 const { COMMIT_ROWS, WRITERS, ENDLESS_S, run, cpuOf, update, readRound, readRounds, readBesideWriters, queue, sessions, long } = require('./phases');
 const { record, printSummary } = require('./report');
 const { makeSides } = require('./sides');
+const { writes } = require('./writes');
 
 const MERGE_AFTER_S = 65; // a tablet merges its files once none is newer than a minute
 const has = phase => options.phases.includes(phase), ages = () => has('beside') || has('after');
@@ -91,6 +92,7 @@ async function runSteady() {
     opened.add(side);
     await attempt(side, load);
   }
+  if (has('writes')) await writes(sides, attempt);
   if (ages()) {
     for (const side of sides) await attempt(side, finishLoad);
     for (let round = 0; round < options.rounds; round++)
