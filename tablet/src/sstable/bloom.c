@@ -1,6 +1,8 @@
 /* bloom.c: see bloom.h. Layout: the bits, then one byte with the number of probes. */
 #include "bloom.h"
 
+#include <sys/param.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -18,10 +20,16 @@ void tab_bloom_build(const uint64_t *hashes, size_t count, struct base_buf *out)
     uint8_t *bits = base_buf_extend(out, bytes + 1);
     memset(bits, 0, bytes);
     bits[bytes] = PROBES;
+    uint64_t size = bytes * 8, reciprocal = UINT64_MAX / size;
     for (size_t i = 0; i < count; i++) {
         uint64_t hash = hashes[i], step = hash >> 33 | hash << 31;
-        for (int probe = 0; probe < PROBES; probe++, hash += step)
-            bits[hash % (bytes * 8) / 8] |= (uint8_t)(1u << (hash % (bytes * 8) % 8));
+        for (int probe = 0; probe < PROBES; probe++, hash += step) {
+            /* This is hash % size by Barrett reduction, because a division is slow. The quotient
+             * is too small by at most one. */
+            uint64_t bit = hash - (uint64_t)((__uint128_t)hash * reciprocal >> 64) * size;
+            bit = MIN(bit, bit - size);
+            bits[bit / 8] |= (uint8_t)(1u << bit % 8);
+        }
     }
 }
 
