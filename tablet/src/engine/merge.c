@@ -1,6 +1,6 @@
-/* merge.c: see iter.h. Sources are few (a memtable or two, a handful of SSTables), so a linear
- * search finds the least key. `best` is the source with the least key, `second` the one with the
- * least key of the others. While best's next key is below second's, a step costs one comparison.
+/* merge.c: see iter.h. The sources that have an entry form a binary heap. `best` is the source with
+ * the least key, `second` the one with the least key of the others. While best's next key is below
+ * second's, a step costs one comparison.
  * Two sources never hold the same key with different values, because a key ends in its sequence
  * number. After a recovery they may hold the same entry, which is shown once. */
 #include "sstable/iter.h"
@@ -13,6 +13,8 @@
 
 struct tab_merge {
     size_t count;
+    struct tab_iter **heap; /* lies behind `sources` */
+    size_t heap_count;
     struct tab_iter *best, *second;
     size_t common; /* the length of their keys' common prefix; SIZE_MAX: not known */
     uint64_t moves;
@@ -27,7 +29,8 @@ struct tab_merge {
 
 struct tab_merge *tab_merge_new(struct tab_iter **sources, size_t count)
 {
-    struct tab_merge *merge = base_calloc(1, sizeof(*merge) + count * sizeof(*sources));
+    struct tab_merge *merge = base_calloc(1, sizeof(*merge) + 2 * count * sizeof(*sources));
+    merge->heap = merge->sources + count;
     merge->count = count;
     if (count)
         memcpy(merge->sources, sources, count * sizeof(*sources));
@@ -46,24 +49,46 @@ void tab_merge_free(struct tab_merge *merge)
     free(merge);
 }
 
+/* The place of the lesser child in the heap; at least heap_count: there is no child. */
+static inline size_t lesser_child(const struct tab_merge *merge, size_t parent)
+{
+    size_t left = 2 * parent + 1;
+    return left + (left + 1 < merge->heap_count &&
+                   base_bytes_cmp(merge->heap[left + 1]->key, merge->heap[left]->key) < 0);
+}
+
+static void sift_down(struct tab_merge *merge, size_t at)
+{
+    struct tab_iter **heap = merge->heap, *source = heap[at];
+    for (size_t child; (child = lesser_child(merge, at)) < merge->heap_count; at = child) {
+        if (base_bytes_cmp(source->key, heap[child]->key) <= 0)
+            break;
+        heap[at] = heap[child];
+    }
+    heap[at] = source;
+}
+
+static void take_top(struct tab_merge *merge)
+{
+    merge->best = merge->heap_count > 0 ? merge->heap[0] : NULL;
+    merge->second = merge->heap_count > 1 ? merge->heap[lesser_child(merge, 0)] : NULL;
+    merge->common = SIZE_MAX;
+    merge->twice = merge->second && base_bytes_eq(merge->best->key, merge->second->key);
+}
+
+/* Builds the heap, after any of the sources have moved. */
 static void choose(struct tab_merge *merge)
 {
-    merge->best = merge->second = NULL;
-    merge->common = SIZE_MAX;
+    merge->heap_count = 0;
     for (size_t i = 0; i < merge->count; i++) {
         struct tab_iter *source = merge->sources[i];
-        if (base_failed(source->status))
-            merge->failed = true;
-        if (!source->valid)
-            continue;
-        if (!merge->best || base_bytes_cmp(source->key, merge->best->key) < 0) {
-            merge->second = merge->best;
-            merge->best = source;
-        } else if (!merge->second || base_bytes_cmp(source->key, merge->second->key) < 0) {
-            merge->second = source;
-        }
+        merge->failed |= base_failed(source->status);
+        if (source->valid)
+            merge->heap[merge->heap_count++] = source;
     }
-    merge->twice = merge->second && base_bytes_eq(merge->best->key, merge->second->key);
+    for (size_t at = merge->heap_count / 2; at > 0; at--)
+        sift_down(merge, at - 1);
+    take_top(merge);
 }
 
 void tab_merge_seek(struct tab_merge *merge, struct base_bytes key)
@@ -101,8 +126,12 @@ const struct tab_iter *tab_merge_next(struct tab_merge *merge)
     } else {
         tab_iter_next(best);
     }
-    if (!best->valid || (merge->second && best->shared <= merge->common && !stays_best(merge)))
+    if (!best->valid) {
         choose(merge);
+    } else if (merge->second && best->shared <= merge->common && !stays_best(merge)) {
+        sift_down(merge, 0);
+        take_top(merge);
+    }
     return merge->failed ? NULL : merge->best;
 }
 

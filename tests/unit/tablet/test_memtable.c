@@ -70,3 +70,28 @@ Test(memtable, a_mark_has_the_oldest_cell_of_its_prefix)
     }
     tab_memtable_unref(memtable);
 }
+
+/* A merge of many sources shows each entry once and in order, however many of them hold it. */
+Test(memtable, many_are_merged)
+{
+    enum { SOURCES = 13, KEYS = 2000 };
+    struct tab_iter *sources[SOURCES];
+    uint8_t key[8];
+    for (uint64_t source = 0; source < SOURCES; source++) {
+        struct tab_memtable *part = tab_memtable_new();
+        for (uint64_t i = 0; i < KEYS; i++) {
+            base_put_be64(key, i);
+            if (base_hash(key, 8, SOURCES) % SOURCES == source ||
+                base_hash(key, 8, source) % 30 == 0)
+                tab_memtable_put(part, base_bytes(key, 8), BASE_BYTES_EMPTY);
+        }
+        sources[source] = tab_memtable_iter(part);
+        tab_memtable_unref(part);
+    }
+    struct tab_merge *merge = tab_merge_new(sources, SOURCES);
+    uint64_t count = 0;
+    for (tab_merge_seek(merge, BASE_BYTES_EMPTY); tab_merge_at(merge); tab_merge_next(merge))
+        cr_assert_eq(base_get_be64(tab_merge_at(merge)->key.data), count++);
+    cr_assert_eq(count, KEYS);
+    tab_merge_free(merge);
+}
