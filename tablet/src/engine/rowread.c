@@ -250,8 +250,12 @@ static bool is_token(const struct tab_key *key)
 bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct base_bytes value)
 {
     struct tab_row_reader *reader = &keep->reader;
-    if (!base_bytes_eq(key->row, base_buf_bytes(&reader->row)))
-        enter_row(reader, key->row);
+    if (!base_bytes_eq(key->row, base_buf_bytes(&reader->row))) {
+        base_buf_set(&reader->row, key->row);
+        if (reader->range_count) /* nothing else needs the row decoded */
+            find_covering(reader, tab_key_plain(key->row, true, &reader->scratch));
+        begin_row(reader);
+    }
     if (!enter(reader, key))
         return is_token(key) && tab_token_is_kept(key->timestamp_us, reader->now_us);
     return admit(reader, key, value) && (key->kind == TAB_CELL || !keep->major);

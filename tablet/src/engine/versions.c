@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include "sstable/key_step.h"
 #include "token.h"
 
 void tab_versions_init(struct tab_versions *versions, const Strata__Tablet__V1__Rewrite *job,
@@ -57,24 +58,36 @@ static uint32_t take_current(struct tab_versions *versions, const struct tab_ite
     return 0;
 }
 
-bool tab_versions_take(struct tab_versions *versions, const struct tab_iter *at,
-                       const struct tab_key *key, uint32_t *history)
+/* False: its row has no prefix. */
+static bool enter_column(struct tab_versions *versions, struct base_bytes column)
 {
-    struct base_bytes prefix = tab_key_prefix(at->key);
-    tab_prefix_mark *cell = &versions->cell;
-    *cell = (tab_prefix_mark){ 0 };
-    *history = 0;
-    if (key->kind != TAB_CELL || key->family_id == TAB_TOKENS || !prefix.len)
+    struct base_buf *last = &versions->column;
+    size_t common = tab_key_common(last->data, column.data, 0, MIN(last->len, column.len));
+    if (common == column.len)
         return true;
-    if (!base_bytes_eq(prefix, base_buf_bytes(&versions->prefix))) {
+    if (common <= versions->prefix.len) { /* the byte after a prefix is a part of its encoding */
+        struct base_bytes prefix = tab_key_prefix(column);
+        if (!prefix.len)
+            return false;
         base_buf_set(&versions->prefix, prefix);
         versions->limits = tab_merging_limits(&versions->merging, prefix);
     }
-    if (!base_bytes_eq(key->column, base_buf_bytes(&versions->column))) {
-        base_buf_set(&versions->column, key->column);
-        versions->columns++;
-        versions->timestamp_us = 0;
-    }
+    base_buf_set(last, column);
+    versions->columns++;
+    versions->timestamp_us = 0;
+    return true;
+}
+
+bool tab_versions_take(struct tab_versions *versions, const struct tab_iter *at,
+                       const struct tab_key *key, uint32_t *history)
+{
+    tab_prefix_mark *cell = &versions->cell;
+    cell->first_death_us = cell->last_death_us = cell->unmerged_us = 0;
+    cell->lone_tombstones = 0;
+    *history = 0;
+    if (key->kind != TAB_CELL || key->family_id == TAB_TOKENS ||
+        !enter_column(versions, key->column))
+        return true;
     int64_t successor_us = versions->timestamp_us;
     versions->timestamp_us = MAX(key->timestamp_us, 1);
     *history = versions->merging.kind == TAB_ONLY_HISTORY

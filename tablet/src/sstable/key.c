@@ -108,19 +108,24 @@ uint64_t tab_key_seq(struct base_bytes key)
     return key.len > SEQ_BYTES ? ~base_get_be64(key.data + key.len - SEQ_BYTES) : 0;
 }
 
-/* The length of the ordered string that `in` begins with, end mark included; 0: there is none. */
+/* The length of the ordered string that `in` begins with, end mark included; 0: there is none.
+ * Keys with numbers have many escaped zeros, so it tests eight places at a time for a zero that
+ * no FF follows. */
 static size_t ordered_len(struct base_bytes in)
 {
-    for (size_t at = 0; at + 1 < in.len;) {
-        const uint8_t *zero = memchr(in.data + at, 0, in.len - 1 - at);
-        if (!zero)
-            return 0;
-        at = (size_t)(zero - in.data) + 2;
-        if (zero[1] == 1)
-            return at;
-        if (zero[1] != 0xff)
-            return 0;
+    const uint64_t ones = UINT64_MAX / 0xff, low = 0x7f * ones;
+    size_t at = 0;
+    for (; at + 8 < in.len; at += 8) {
+        uint64_t word = base_get_le64(in.data + at), next = ~base_get_le64(in.data + at + 1);
+        uint64_t ends = ~(((word & low) + low) | word | low) & (((next & low) + low) | next);
+        if (ends) {
+            at += (size_t)__builtin_ctzll(ends) / 8;
+            break;
+        }
     }
+    for (; at + 1 < in.len; at++)
+        if (in.data[at] == 0 && in.data[at + 1] != 0xff)
+            return in.data[at + 1] == 1 ? at + 2 : 0;
     return 0;
 }
 

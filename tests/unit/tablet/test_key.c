@@ -109,3 +109,22 @@ Test(key, a_row_is_decoded_after_any_other)
     base_buf_free(&encoded);
     base_buf_free(&plain);
 }
+
+/* The search by words must agree with the decoder, wherever zeros lie in a word. */
+Test(key, a_row_ends_where_its_decoding_ends)
+{
+    static const uint8_t bytes[] = { 0, 1, 0x80, 0xff };
+    struct base_buf plain = { 0 };
+    uint8_t key[32];
+    for (size_t len = 4; len < sizeof(key); len++) {
+        for (size_t choice = 0; choice < 256 * (len - 3); choice++) {
+            memset(key, 0x7f, len);
+            for (size_t i = 0; i < 4; i++)
+                key[choice / 256 + i] = bytes[choice >> 2 * i & 3];
+            struct base_bytes rest = base_bytes(key, len);
+            size_t expected = base_take_ordered(&rest, &plain) ? len - rest.len : 0;
+            BASE_ASSERT(tab_key_row(base_bytes(key, len)).len == expected);
+        }
+    }
+    base_buf_free(&plain);
+}
