@@ -17,6 +17,21 @@ struct base_run_row {
     int64_t timestamp_us;
 };
 
+/* The length of the common prefix of two strings of `len` bytes, which is at least `at`. */
+static inline size_t base_run_shared(const uint8_t *a, const uint8_t *b, size_t at, size_t len)
+{
+    if (at < len && a[at] != b[at])
+        return at;
+    for (; at + 8 <= len; at += 8) {
+        uint64_t different = base_get_le64(a + at) ^ base_get_le64(b + at);
+        if (different)
+            return at + (size_t)__builtin_ctzll(different) / 8;
+    }
+    while (at < len && a[at] == b[at])
+        at++;
+    return at;
+}
+
 /* A varint of base/codec.h, without a call. */
 static inline uint8_t *base_run_put_number(uint8_t *at, uint64_t number)
 {

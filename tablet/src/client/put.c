@@ -20,17 +20,6 @@ struct portion {
     struct base_status status;
 };
 
-static size_t shared_len(struct base_bytes a, struct base_bytes b)
-{
-    size_t at = 0;
-    size_t len = MIN(a.len, b.len);
-    while (at + 8 <= len && base_get_le64(a.data + at) == base_get_le64(b.data + at))
-        at += 8;
-    while (at < len && a.data[at] == b.data[at])
-        at++;
-    return at;
-}
-
 static bool fits_a_run(const struct tab_put_cell *cell)
 {
     return cell->row.len > 0 && cell->qualifier.len == 0;
@@ -43,7 +32,7 @@ static void pack(const struct portion *portion, struct base_buf *run)
         const struct tab_put_cell *cell = &portion->put->cells[portion->share->indexes[i]];
         if (!fits_a_run(cell))
             continue;
-        size_t shared = shared_len(last, cell->row);
+        size_t shared = base_run_shared(last.data, cell->row.data, 0, MIN(last.len, cell->row.len));
         struct base_bytes rest = base_bytes(cell->row.data + shared, cell->row.len - shared);
         base_run_put(run, &(struct base_run_row){ shared, rest, cell->value, cell->timestamp_us });
         last = cell->row;

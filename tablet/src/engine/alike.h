@@ -38,8 +38,8 @@ static inline CH_WAITS const struct tab_iter *tab_alike_leave(struct tab_row_rea
         at = tab_merge_next(reader->merge);
         if (!at)
             break;
-        *common = tab_key_common(reader->row.data, at->key.data, at == before ? at->shared : 0,
-                                 MIN(reader->row.len, at->key.len));
+        *common = base_run_shared(reader->row.data, at->key.data, at == before ? at->shared : 0,
+                                  MIN(reader->row.len, at->key.len));
         if (*common < reader->row.len)
             return at;
         if (at->value.len > TAB_ALIKE_SMALL_VALUE ||

@@ -105,7 +105,7 @@ static bool stays_best(struct tab_merge *merge)
     const struct base_bytes *key = &merge->best->key, *other = &merge->second->key;
     size_t len = MIN(key->len, other->len);
     size_t known = merge->common == SIZE_MAX ? 0 : MIN(merge->common, merge->best->shared);
-    merge->common = tab_key_common(key->data, other->data, known, len);
+    merge->common = base_run_shared(key->data, other->data, known, len);
     return merge->common < len && key->data[merge->common] < other->data[merge->common];
 }
 

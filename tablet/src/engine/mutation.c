@@ -31,20 +31,9 @@ void tab_edit_put(struct tab_edit *edit, struct base_bytes key, struct base_byte
     out->len = (size_t)(put_part(put_part(out->data + out->len, key), value) - out->data);
 }
 
-/* As base_take_lenbytes, without a call if the length has one byte. */
-static inline bool take_part(struct base_bytes *rest, struct base_bytes *part)
-{
-    size_t len = rest->len ? rest->data[0] : 0;
-    if (len >= 0x80 || len >= rest->len)
-        return base_take_lenbytes(rest, part);
-    *part = base_bytes(rest->data + 1, len);
-    *rest = base_bytes(rest->data + 1 + len, rest->len - 1 - len);
-    return true;
-}
-
 bool tab_edit_next(struct base_bytes *rest, struct base_bytes *key, struct base_bytes *value)
 {
-    return take_part(rest, key) && take_part(rest, value);
+    return base_take_lenbytes(rest, key) && base_take_lenbytes(rest, value);
 }
 
 void tab_edit_number(struct tab_edit *edit, uint64_t seq)

@@ -62,7 +62,7 @@ static uint32_t take_current(struct tab_versions *versions, const struct tab_ite
 static bool enter_column(struct tab_versions *versions, struct base_bytes column)
 {
     struct base_buf *last = &versions->column;
-    size_t common = tab_key_common(last->data, column.data, 0, MIN(last->len, column.len));
+    size_t common = base_run_shared(last->data, column.data, 0, MIN(last->len, column.len));
     if (common == column.len)
         return true;
     if (common <= versions->prefix.len) { /* the byte after a prefix is a part of its encoding */

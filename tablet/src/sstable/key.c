@@ -136,8 +136,8 @@ struct base_bytes tab_key_row(struct base_bytes key)
 
 bool tab_key_next_row(struct base_bytes key, struct base_buf *encoded, struct base_buf *plain)
 {
-    size_t common =
-        tab_key_common(encoded->data, key.data, 0, encoded->len < key.len ? encoded->len : key.len);
+    size_t common = base_run_shared(encoded->data, key.data, 0,
+                                    encoded->len < key.len ? encoded->len : key.len);
     return tab_key_next_row_from(key, &common, encoded, plain);
 }
 

@@ -2,24 +2,10 @@
 #ifndef TAB_KEY_STEP_H
 #define TAB_KEY_STEP_H
 
+#include "base/run.h"
 #include "key.h"
 
 enum { TAB_TAG_INSIDE = 2 };
-
-/* The length of the common prefix of two strings of `len` bytes, which is at least `at`. */
-static inline size_t tab_key_common(const uint8_t *a, const uint8_t *b, size_t at, size_t len)
-{
-    if (at < len && a[at] != b[at])
-        return at;
-    for (; at + 8 <= len; at += 8) {
-        uint64_t different = base_get_le64(a + at) ^ base_get_le64(b + at);
-        if (different)
-            return at + (size_t)__builtin_ctzll(different) / 8;
-    }
-    while (at < len && a[at] == b[at])
-        at++;
-    return at;
-}
 
 static inline size_t tab_key_count_nonzero(const uint8_t *bytes, size_t at, size_t end)
 {

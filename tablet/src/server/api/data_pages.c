@@ -210,7 +210,7 @@ static CH_WAITS bool take_row(struct page *page, struct tab_cursor *cursor)
 /* The row begins with at least *common bytes of `end`. That number is made exact. */
 static inline bool is_before(struct base_bytes row, struct base_bytes end, size_t *common)
 {
-    size_t at = *common = tab_key_common(row.data, end.data, *common, MIN(row.len, end.len));
+    size_t at = *common = base_run_shared(row.data, end.data, *common, MIN(row.len, end.len));
     return !end.len || (at < end.len && (at == row.len || row.data[at] < end.data[at]));
 }
 
