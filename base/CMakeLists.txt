@@ -1,1 +1,3 @@
-strata_library(base SOURCES src/status.c src/heap.c src/arena.c src/bytes.c src/codec.c src/correct.c src/escape.c src/units.c DEPS PkgConfig::ISAL)
+find_library(SNAPPY_LIBRARY snappy REQUIRED)
+strata_library(base SOURCES src/status.c src/heap.c src/arena.c src/bytes.c src/codec.c src/correct.c src/escape.c src/snappy.c src/units.c
+  DEPS PkgConfig::ISAL ${SNAPPY_LIBRARY})

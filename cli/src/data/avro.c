@@ -5,11 +5,11 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <snappy-c.h>
 #include <sys/param.h>
 #include <zlib.h>
 
 #include "base/codec.h"
+#include "base/snappy.h"
 
 #define MAGIC "Obj\x01"
 #define INVALID(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
@@ -60,12 +60,8 @@ void cli_avro_begin(struct cli_avro_writer *writer)
 static void put_block(struct cli_avro_writer *writer)
 {
     struct base_buf packed = { 0 };
-    size_t len = snappy_max_compressed_length(writer->block.len);
-    char *to = (char *)base_buf_extend(&packed, len);
 
-    BASE_ASSERT(snappy_compress((char *)writer->block.data, writer->block.len, to, &len) ==
-                SNAPPY_OK);
-    packed.len = len;
+    base_snappy_put(&packed, base_buf_bytes(&writer->block));
     base_buf_put_le32(&packed, checksum(base_buf_bytes(&writer->block)));
     put_long(&writer->out, writer->rows);
     put_bytes(&writer->out, base_buf_bytes(&packed));
@@ -239,12 +235,9 @@ static bool inflate_block(struct base_bytes packed, struct base_buf *plain)
 
 static bool unsnap_block(struct base_bytes packed, struct base_buf *plain)
 {
-    const char *from = (const char *)packed.data;
-    size_t len = packed.len - MIN(packed.len, CRC_BYTES), size;
+    size_t len = packed.len - MIN(packed.len, CRC_BYTES);
 
-    return snappy_uncompressed_length(from, len, &size) == SNAPPY_OK &&
-           size <= CLI_AVRO_BLOCK_MAX &&
-           snappy_uncompress(from, len, (char *)base_buf_extend(plain, size), &size) == SNAPPY_OK &&
+    return base_snappy_put_expanded(plain, base_bytes(packed.data, len), CLI_AVRO_BLOCK_MAX) &&
            checksum(base_buf_bytes(plain)) == base_get_le32(packed.data + len);
 }
 

@@ -1,14 +1,13 @@
 /* block.c: see block.h. */
 #include "block.h"
 
-#include <snappy-c.h>
 #include <stdlib.h>
 
 #include "base/correct.h"
 #include "base/search.h"
+#include "base/snappy.h"
 
 enum { PLAIN, SNAPPY, CORRECTED_BYTES_MAX = 64 << 10 };
-enum { SNAPPY_RATIO_MAX = 22 }; /* It makes at most 64 bytes of 3. */
 static const uint32_t CRC_MASK = 0xa282ead8;
 static const uint64_t FOOTER_MAGIC = 0xdb4775248b80fb57;
 
@@ -36,17 +35,15 @@ void tab_block_correct(uint8_t *stored, size_t len)
 
 size_t tab_block_unpacked_size(struct base_bytes stored)
 {
-    size_t size, len = stored.len - TAB_BLOCK_TRAILER;
-    bool packed = stored.data[len] == SNAPPY &&
-                  snappy_uncompressed_length((const char *)stored.data, len, &size) == SNAPPY_OK;
-    return packed && size <= SNAPPY_RATIO_MAX * len ? size : 0;
+    size_t len = stored.len - TAB_BLOCK_TRAILER;
+    size_t size = stored.data[len] == SNAPPY ? base_snappy_size(base_bytes(stored.data, len)) : 0;
+    return size == SIZE_MAX ? 0 : size;
 }
 
 bool tab_block_unpack(struct base_bytes stored, uint8_t *out)
 {
-    size_t size = tab_block_unpacked_size(stored);
-    return snappy_uncompress((const char *)stored.data, stored.len - TAB_BLOCK_TRAILER, (char *)out,
-                             &size) == SNAPPY_OK;
+    return tab_block_unpacked_size(stored) &&
+           base_snappy_expand(base_bytes(stored.data, stored.len - TAB_BLOCK_TRAILER), out);
 }
 
 /* ---- entries ---- */
