@@ -105,7 +105,7 @@ static void batch_put(uint64_t number)
                                                    base_buf_bytes(&written.bytes) });
     for (size_t i = 0, pieces = 1 + fuzz_below(3); i < pieces; i++) {
         size_t at = file.len, from = payload.len * i / pieces, to = payload.len * (i + 1) / pieces;
-        tab_frames_put(&file, at, number, TAB_FRAME_RECORDS,
+        tab_frames_put(&file, at, number, fuzz_below(2) ? TAB_FRAME_SNAPPY : TAB_FRAME_RECORDS,
                        base_bytes(payload.data + from, to - from));
         base_put_le32(file.data + at + PIECES_AT, i | pieces << 16);
     }
@@ -115,13 +115,14 @@ static void batch_put(uint64_t number)
 static bool one_round(void)
 {
     CH_FIBER_ENTRY();
+    static const uint8_t zeros[200]; /* make a piece worth compressing */
     struct base_bytes text = BASE_BYTES_LIT("a\0b");
     struct base_buf parts = { 0 };
     size_t batches = 1 + fuzz_below(4);
     written = (struct tab_edit){ 0 };
     tab_edit_delete_row(&written, text);
     tab_edit_set_cell(&written, text, &(struct tab_family){ .name = BASE_BYTES_LIT("f") }, text,
-                      1000, text);
+                      1000, base_bytes(zeros, fuzz_below(sizeof(zeros))));
     base_buf_put(&parts, "/redo", 5 + fuzz_below(2)); /* A damaged path may have a NUL. */
     for (size_t i = 0; i < batches; i++) {
         size_t at = file.len;

@@ -48,6 +48,7 @@ struct batch {
 struct segment { /* a file that this log writes */
     struct tab_log *log;
     uint64_t number, tail;
+    uint64_t plain_bytes; /* what this log has appended, before compression */
     struct blk_writer *writer;
     uint32_t refs; /* one for each append under way, one for being the newest; 0: seal it */
 };
@@ -151,7 +152,8 @@ static void make_ahead_fiber(void *arg)
 static void make_ahead(struct tab_log *log)
 {
     if (log->ahead || log->making_ahead || log->repairing || log->ended ||
-        log->segment->tail < log->options.segment_bytes / 2 || ch_now(log->env) < log->ahead_after)
+        log->segment->plain_bytes < log->options.segment_bytes / 2 ||
+        ch_now(log->env) < log->ahead_after)
         return;
     log->making_ahead = true;
     if (base_status_drop(ch_gate_spawn(&log->gate, "log segment", make_ahead_fiber, log)) !=
@@ -170,7 +172,7 @@ static CH_WAITS void take_ahead(struct tab_log *log)
 
 static CH_WAITS void end_full_segment(struct tab_log *log)
 {
-    if (log->segment->tail >= log->options.segment_bytes && log->ahead && !log->repairing &&
+    if (log->segment->plain_bytes >= log->options.segment_bytes && log->ahead && !log->repairing &&
         !log->ended)
         take_ahead(log);
     make_ahead(log);
@@ -272,8 +274,9 @@ static CH_WAITS struct base_status append(struct tab_log *log, struct batch *bat
     struct segment *segment = log->segment;
     struct base_buf frames = { 0 };
     uint64_t at = segment->tail, offset = 0;
-    tab_frames_put(&frames, at, batch->number, TAB_FRAME_RECORDS, base_buf_bytes(&batch->payload));
-    segment->tail += frames.len;
+    segment->tail += tab_frames_put(&frames, at, batch->number, tab_frames_kind(log->env),
+                                    base_buf_bytes(&batch->payload));
+    segment->plain_bytes += tab_frames_size(batch->payload.len);
     segment->refs++;
     ch_time deadline = ch_in(log->env, timeout);
     struct base_status status = BASE_STATUS_OK;

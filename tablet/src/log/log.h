@@ -30,7 +30,7 @@ struct tab_log;
 struct tab_log_options {
     const char *directory; /* "/tablet/log/NAME@EPOCH" */
     uint64_t fence;
-    uint64_t segment_bytes;
+    uint64_t segment_bytes;    /* before compression, because it bounds the work of a replay */
     size_t pipeline;           /* appends in flight; 0: 3 */
     bool (*alive)(void *self); /* false: the lock is lost, and the log ends */
     /* Called once, when the log has ended. `why` is given. Never called from inside

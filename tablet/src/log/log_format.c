@@ -1,38 +1,60 @@
 /* log_format.c: see log_format.h. */
 #include "log_format.h"
 
+#include <sys/param.h>
+
+#include "base/snappy.h"
+#include "chassis/version.h"
+
 #define FRAME_MAGIC 0x474f4c54u /* "TLOG" */
+
+uint8_t tab_frames_kind(const struct ch_env *env)
+{
+    return ch_cell_level(env) >= 6 ? TAB_FRAME_SNAPPY : TAB_FRAME_RECORDS;
+}
+
+static size_t pieces_of(size_t payload_len)
+{
+    return payload_len ? (payload_len + TAB_FRAME_PAYLOAD_MAX - 1) / TAB_FRAME_PAYLOAD_MAX : 1;
+}
 
 size_t tab_frames_size(size_t payload_len)
 {
-    size_t pieces =
-        payload_len ? (payload_len + TAB_FRAME_PAYLOAD_MAX - 1) / TAB_FRAME_PAYLOAD_MAX : 1;
-    return payload_len + pieces * TAB_FRAME_HEADER;
+    return payload_len + pieces_of(payload_len) * TAB_FRAME_HEADER;
 }
 
-void tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uint8_t kind,
-                    struct base_bytes payload)
+/* Returns the kind that the frame gets. */
+static uint8_t put_piece(struct base_buf *out, uint8_t kind, struct base_bytes piece)
 {
-    size_t pieces =
-        payload.len ? (payload.len + TAB_FRAME_PAYLOAD_MAX - 1) / TAB_FRAME_PAYLOAD_MAX : 1;
-    base_buf_reserve(out, tab_frames_size(payload.len));
+    if (kind == TAB_FRAME_SNAPPY && base_snappy_put_if_smaller(out, piece))
+        return kind;
+    base_buf_put_bytes(out, piece);
+    return kind == TAB_FRAME_SNAPPY ? TAB_FRAME_RECORDS : kind;
+}
+
+size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uint8_t kind,
+                      struct base_bytes payload)
+{
+    size_t pieces = pieces_of(payload.len), first = out->len;
+    if (kind != TAB_FRAME_SNAPPY)
+        base_buf_reserve(out, tab_frames_size(payload.len));
     for (size_t piece = 0; piece < pieces; piece++) {
-        size_t at = piece * TAB_FRAME_PAYLOAD_MAX;
-        size_t len =
-            payload.len - at < TAB_FRAME_PAYLOAD_MAX ? payload.len - at : TAB_FRAME_PAYLOAD_MAX;
-        uint8_t *frame = base_buf_extend(out, TAB_FRAME_HEADER + len);
+        size_t at = piece * TAB_FRAME_PAYLOAD_MAX, start = out->len;
+        size_t plain_len = MIN(payload.len - at, TAB_FRAME_PAYLOAD_MAX);
+        base_buf_extend(out, TAB_FRAME_HEADER);
+        uint8_t stored_kind = put_piece(out, kind, base_bytes(payload.data + at, plain_len));
+        uint8_t *frame = out->data + start;
+        size_t len = out->len - start - TAB_FRAME_HEADER;
         base_put_le32(frame, FRAME_MAGIC);
-        base_put_le64(frame + 8, offset);
+        base_put_le64(frame + 8, offset + (start - first));
         base_put_le64(frame + 16, batch);
         base_put_le32(frame + 24, (uint32_t)len);
         base_put_le32(frame + 28, (uint32_t)(piece | pieces << 16));
         base_put_le32(frame + 32, 0);
-        frame[36] = kind;
-        if (len)
-            memcpy(frame + TAB_FRAME_HEADER, payload.data + at, len);
+        frame[36] = stored_kind;
         base_put_le32(frame + 4, base_crc32c(0, frame + 8, TAB_FRAME_HEADER - 8 + len));
-        offset += TAB_FRAME_HEADER + len;
     }
+    return out->len - first;
 }
 
 enum tab_frame_found tab_frame_parse(struct base_bytes bytes, uint64_t offset,

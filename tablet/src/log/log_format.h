@@ -3,15 +3,20 @@
  * A segment is a series of frames. A batch of records (one group commit) is one frame, or several
  * if it is large:
  * | magic u32 | crc32c of all that follows u32 | offset of the frame in its file u64 | batch u64 |
- * | payload length u32 | piece u16 | pieces u16 | kind u8 | payload |    (little-endian)
- * Kind 1 holds records. Readers skip other kinds (2 ended older logs). The payloads of a batch's
- * pieces, joined, are records, each with its varint length before it:
+ * | payload length u32 | piece u16 | pieces u16 | zero u32 | kind u8 | payload |  (little-endian)
+ *   kind 1: a piece of the batch
+ *   kind 2: ended the oldest logs. Readers skip it, so it must never get another meaning.
+ *   kind 3: a piece of the batch, compressed alone by Snappy; from feature level 6
+ * A batch's pieces, joined, are records, each with its varint length before it:
  * | tablet u64 | first number u64 | kind u8 | body |
  *   kind 1: entries (mutation.h: tab_edit), numbered from the first number on
  *   kind 2: a deleted range of rows: start, end (length-prefixed)
  *   kind 3: empty: the tablet's records up to this number are in its files. Recovery reads the
  *           newest segment first, and skips the records that such a note covers.
  *   kind 4: the TabletMeta of the root tablet, alone in a file below TAB_ROOT_PREFIX
+ *
+ * A frame or record of another kind is FAILED_PRECONDITION, also in a recovery. Its checksum is
+ * right, so it is no damage, and to skip it would lose writes that a newer binary can read.
  *
  * A frame names its own offset. So after a torn append, which was repeated further on, a reader can
  * search for the next frame, and it never takes copies of log bytes inside a value for one. A
@@ -23,16 +28,19 @@
 #include "base/codec.h"
 #include "blockstore/blockstore.h"
 
-enum { TAB_FRAME_RECORDS = 1 };
+enum { TAB_FRAME_RECORDS = 1, TAB_FRAME_END = 2, TAB_FRAME_SNAPPY = 3 };
 enum { TAB_RECORD_ENTRIES = 1, TAB_RECORD_RANGE = 2, TAB_RECORD_FLUSHED = 3, TAB_RECORD_ROOT = 4 };
 #define TAB_ROOT_PREFIX "/tablet/root/"
 enum { TAB_FRAME_FIRST_BYTE = 'T' }; /* of the magic */
-enum { TAB_FRAME_HEADER = 37, TAB_FRAME_PAYLOAD_MAX = 4 << 20 };
+enum { TAB_FRAME_HEADER = 37, TAB_FRAME_PAYLOAD_MAX = 4 << 20 /* also uncompressed */ };
 
-/* Appends the frames of one batch to `out`, as they will stand at `offset` of the file. */
-void tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uint8_t kind,
-                    struct base_bytes payload);
-/* The size of the frames of a payload. */
+/* The kind of frames that the cluster's feature level allows. */
+uint8_t tab_frames_kind(const struct ch_env *env);
+/* Appends the frames of one batch to `out`, as they will stand at `offset` of the file, and returns
+ * their size. TAB_FRAME_SNAPPY becomes TAB_FRAME_RECORDS in a frame that it would not shrink. */
+size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uint8_t kind,
+                      struct base_bytes payload);
+/* The size of the frames of a payload without compression. They are never larger. */
 size_t tab_frames_size(size_t payload_len);
 
 struct tab_record {

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/snappy.h"
 #include "chassis/fiber.h"
+#include "chassis/sim.h"
 #include "log_format.h"
 
 enum { WINDOW_BYTES = 8 << 20, SKIP_BYTES = 4096 };
@@ -14,7 +16,7 @@ struct log_reader {
     uint64_t offset, length;
     uint64_t base;         /* where the file begins in its segment; not 0 after a hole */
     size_t at;             /* within the window */
-    struct base_buf batch; /* pieces so far */
+    struct base_buf batch; /* pieces so far, uncompressed */
     uint64_t batch_number;
     uint16_t next_piece;
     bool whole; /* there are no gaps between frames */
@@ -98,9 +100,17 @@ static CH_WAITS struct base_status take_frame(struct log_reader *reader,
                                               const struct tab_frame *frame, tab_record_fn *record,
                                               void *self)
 {
-    if (frame->kind != TAB_FRAME_RECORDS)
+    bool compressed = frame->kind == TAB_FRAME_SNAPPY;
+    if (frame->kind == TAB_FRAME_END)
         return BASE_STATUS_OK;
-    if (frame->pieces == 1)
+    if (frame->kind != TAB_FRAME_RECORDS && !compressed)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "the frame at offset %llu has the unknown kind %d; run the "
+                                "version of Strata that wrote it",
+                                (unsigned long long)(reader->offset + reader->at), frame->kind);
+    if (compressed && reader->skips_damage)
+        ch_sim_probe(ch_fiber_env(), "compressed frame salvaged");
+    if (frame->pieces == 1 && !compressed)
         return give_records(frame->payload, record, self);
     if (frame->piece == 0) {
         base_buf_clear(&reader->batch);
@@ -109,7 +119,11 @@ static CH_WAITS struct base_status take_frame(struct log_reader *reader,
     }
     if (frame->batch != reader->batch_number || frame->piece != reader->next_piece)
         return BASE_STATUS_OK; /* left over from a failed append */
-    base_buf_put_bytes(&reader->batch, frame->payload);
+    if (!compressed)
+        base_buf_put_bytes(&reader->batch, frame->payload);
+    else if (!base_snappy_put_expanded(&reader->batch, frame->payload, TAB_FRAME_PAYLOAD_MAX))
+        return base_status_make(BASE_DATA_LOSS,
+                                "a log frame has the right checksum but cannot be decompressed");
     reader->next_piece++;
     if (frame->piece + 1 < frame->pieces)
         return BASE_STATUS_OK;

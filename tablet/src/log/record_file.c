@@ -14,9 +14,8 @@ struct base_status tab_record_file_add(struct tab_record_file *file,
         file->outbox = tab_outbox_new(file->env, file->writer);
     }
     tab_record_put(&payload, record);
-    tab_frames_put(tab_outbox_piece(file->outbox), file->length, file->batches++, TAB_FRAME_RECORDS,
-                   base_buf_bytes(&payload));
-    file->length += tab_frames_size(payload.len);
+    file->length += tab_frames_put(tab_outbox_piece(file->outbox), file->length, file->batches++,
+                                   tab_frames_kind(file->env), base_buf_bytes(&payload));
     base_buf_free(&payload);
     return tab_outbox_send(file->outbox, false, file->deadline);
 }

@@ -15,6 +15,7 @@
 #include "log/log_format.h"
 
 enum { PILES_BYTES_MAX = 64 << 20, APPEND_BYTES = 4 << 20, STEP_TIMEOUT_S = 60, READERS = 3 };
+enum { BATCH_BYTES = 1 << 20 };
 
 struct pile { /* the records of one tablet */
     uint64_t tablet, records;
@@ -87,6 +88,21 @@ static void empty(const struct sort *sort, struct pile *pile)
     pile->seq_most = 0;
 }
 
+/* Frames the records as several batches, because the server does nothing else while it compresses
+ * one. */
+static CH_WAITS void put_frames(struct sort *sort, struct base_bytes records)
+{
+    while (records.len) {
+        struct base_bytes batch = records, record;
+        while (records.len && batch.len - records.len < BATCH_BYTES)
+            BASE_ASSERT(base_take_lenbytes(&records, &record));
+        batch.len -= records.len;
+        sort->tail += tab_frames_put(&sort->frames, sort->tail, ++sort->batches,
+                                     tab_frames_kind(sort->server->env), batch);
+        ch_yield_if_long();
+    }
+}
+
 static CH_WAITS struct base_status write_piles(struct sort *sort)
 {
     struct base_status status = BASE_STATUS_OK;
@@ -96,18 +112,13 @@ static CH_WAITS struct base_status write_piles(struct sort *sort)
             empty(sort, pile);
         if (pile->payload.len == 0)
             continue;
-        char part[64];
-        size_t size = tab_frames_size(pile->payload.len);
-        snprintf(part, sizeof(part), "%c%llu+%zu", pile->parts.len ? ',' : '#',
-                 (unsigned long long)sort->tail, size);
-        base_buf_put_bytes(&pile->parts, base_bytes_str(part));
-        tab_frames_put(&sort->frames, sort->tail, ++sort->batches, TAB_FRAME_RECORDS,
-                       base_buf_bytes(&pile->payload));
-        sort->tail += size;
+        uint64_t start = sort->tail;
+        put_frames(sort, base_buf_bytes(&pile->payload));
+        base_buf_printf(&pile->parts, "%c%llu+%llu", pile->parts.len ? ',' : '#',
+                        (unsigned long long)start, (unsigned long long)(sort->tail - start));
         empty(sort, pile);
         if (sort->frames.len >= APPEND_BYTES)
             status = append_frames(sort);
-        ch_yield_if_long();
     }
     sort->bytes = 0;
     return base_failed(status) || sort->frames.len == 0 ? status : append_frames(sort);

@@ -482,7 +482,7 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG_AUTO(tab_server_config, memory_bytes_max, "memory-bytes-max", CH_CONFIG_SIZE, "auto",
                    "memory of all memtables; beyond it writers wait", 256, 16, 512),
     CH_CONFIG(tab_server_config, log_segment_bytes, "log-segment-bytes", CH_CONFIG_SIZE, "64MiB",
-              "size of a write-ahead log segment"),
+              "size of a write-ahead log segment, before compression"),
     CH_CONFIG(tab_server_config, log_segments_max, "log-segments-max", CH_CONFIG_INT, "8",
               "log segments kept before a flush is forced"),
     CH_CONFIG(tab_server_config, log_pipeline, "log-pipeline", CH_CONFIG_INT, "3",

@@ -342,7 +342,7 @@ struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, v
             return BASE_STATUS_OK;
         *byte ^= 1;
     }
-    if (got == len && is_whole(base_bytes(data, len)))
+    if (got == len && (!is_whole || is_whole(base_bytes(data, len))))
         return BASE_STATUS_OK;
     return base_status_make(BASE_DATA_LOSS, "there is no whole record at %llu",
                             (unsigned long long)offset);
