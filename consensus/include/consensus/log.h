@@ -51,6 +51,10 @@ struct con_machine {
     /* The member that should take over from a leader with a penalty (struct con_log_member); 0:
      * none. Must not wait. NULL: any voter will do. */
     uint64_t (*successor)(void *self);
+    /* For an owner that compresses commands: how much larger this one was before. These bytes count
+     * towards the next snapshot, so compression does not lengthen a replay. Must not wait. May be
+     * NULL. */
+    size_t (*saved_bytes)(void *self, struct base_bytes command);
 };
 
 struct con_log_options {

@@ -216,6 +216,8 @@ static void entry_apply(struct con__group *group, const struct con_entry *entry)
         base_buf_clear(&group->unwanted);
         if (!group->witness)
             group->machine.apply(group->machine.self, entry->index, entry->data, reply);
+        if (!group->witness && group->machine.saved_bytes)
+            group->saved_bytes += group->machine.saved_bytes(group->machine.self, entry->data);
         ch_count(group->metrics.commits, 1);
     } else if (entry->kind == CON_ENTRY_CONFIG &&
                base_status_drop(con_config_decode(entry->data, &config)) == BASE_OK) {

@@ -152,6 +152,7 @@ struct con__group {
     uint64_t snapshot_index;
     bool snapshotting;
     uint64_t trail_count, trail_bytes; /* applied since the last snapshot */
+    uint64_t saved_bytes;              /* by the compression of those entries */
 
     /* ---- members ---- */
     uint64_t member_since; /* index of a committed configuration with this member; 0: none yet */

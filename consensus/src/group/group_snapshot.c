@@ -78,7 +78,7 @@ static uint64_t staggered(const struct con__group *group, uint64_t bytes)
 
 void con__snapshot_maybe(struct con__group *group)
 {
-    uint64_t bytes = group->store.log_bytes(group->store.self);
+    uint64_t bytes = group->store.log_bytes(group->store.self) + group->saved_bytes;
     uint64_t least = staggered(group, group->snapshot_bytes > group->snapshot_bytes_min
                                           ? group->snapshot_bytes
                                           : group->snapshot_bytes_min);
@@ -140,7 +140,7 @@ static void snapshot_saved(struct con__group *group, const struct snapshot_task 
         group->witness || group->machine.covered
             ? group->store.log_bytes(group->store.self) + group->snapshot_bytes_min / 4
             : 0;
-    group->trail_count = group->trail_bytes = 0;
+    group->trail_count = group->trail_bytes = group->saved_bytes = 0;
     con_raft_compacted(group->raft, task->drop);
 }
 
