@@ -63,6 +63,7 @@ static void entry_put(const struct txn__zones *zones, struct base_buf *out)
     if (entry.steps)
         txn__body_add_steps(&body, text);
     entry.body = base_buf_keep(&arena, &body);
+    entry.compressed = fuzz_below(2);
     if (fuzz_below(4) == 0) {
         struct txn__entry first = entry;
         first.more = true;

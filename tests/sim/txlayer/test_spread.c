@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "excused.h"
 #include "nemesis.h"
 #include "seeds.h"
@@ -63,6 +64,8 @@ static void run_seed(uint64_t seed)
                                   seed % 4 == 0 ? WORLD_WITNESS : NULL,
                                   NULL };
     world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk : NULL;
+    /* At level 6, the leaders begin to compress their entries during the workload. */
+    world_stamp = seed % 13 < 9 ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "4 test";
     struct run run = { world_new(seed, zones, 3, extra), (unsigned)(mix >> 40) & NEMESIS_ALL };
     if (horizons)
         world_take_horizons(run.world);
@@ -87,6 +90,7 @@ Test(spread_sim, commits_over_several_shards_are_strictly_serializable, .timeout
     cr_assert(swarm_reached("txlayer guess checked by the client"));
     cr_assert(swarm_reached("txlayer question answered in a round"));
     cr_assert(swarm_reached("txlayer question asked again alone"));
+    cr_assert(swarm_reached("txlayer compressed entry taken"));
     cr_assert(swarm_reached("txlayer no owner asked"));
     cr_assert(swarm_reached("txlayer cached page confirmed"));
     cr_assert(swarm_reached("txlayer cached page outdated"));

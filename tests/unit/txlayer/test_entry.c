@@ -128,3 +128,32 @@ Test(entry, shards_of_names_never_change)
                  BASE_INVALID_ARGUMENT);
     cr_assert_eq(base_status_drop(txn__database_check(BASE_BYTES_EMPTY)), BASE_INVALID_ARGUMENT);
 }
+
+/* Encodes `len` zeros with compression, cuts bytes off the entry's end, and takes it. */
+static enum base_code zeros_take(size_t len, size_t cut, uint32_t level)
+{
+    static uint8_t zeros[TXN__PIECE_MAX + 1];
+    struct txn__zones zones = { 0 };
+    struct txn__entry entry = { .zones = &zones, .body = { zeros, len }, .compressed = true };
+    struct txn__pieces pieces = { 0 };
+    struct txn__taken taken;
+    struct base_buf bytes = { 0 };
+    txn__entry_encode(&entry, &bytes);
+    bytes.len -= cut;
+    cr_assert_eq(txn__entry_level(base_buf_bytes(&bytes)), level);
+    enum base_code code =
+        base_status_drop(txn__entry_take(&pieces, 1, base_buf_bytes(&bytes), &taken));
+    cr_assert(code != BASE_OK || base_bytes_eq(base_buf_bytes(&taken.commits), entry.body));
+    base_buf_free(&taken.commits);
+    base_buf_free(&bytes);
+    return code;
+}
+
+Test(entry, a_compressed_piece_is_bounded)
+{
+    /* A short body stays plain. A compressed one must be whole, and no larger than a piece. */
+    cr_assert_eq(zeros_take(20, 0, 1), BASE_OK);
+    cr_assert_eq(zeros_take(TXN__PIECE_MAX, 0, 6), BASE_OK);
+    cr_assert_eq(zeros_take(TXN__PIECE_MAX, 1, 6), BASE_DATA_LOSS);
+    cr_assert_eq(zeros_take(TXN__PIECE_MAX + 1, 0, 6), BASE_DATA_LOSS);
+}

@@ -3,7 +3,7 @@
 #include "ok.h"
 #include "recovery/salvage.h"
 
-enum { ENTRIES_MAX = 16, PARTNER = 1 };
+enum { ENTRIES_MAX = 16, PARTNER = 1, VALUE_BYTES = 100 };
 
 static struct bed {
     struct base_arena arena;
@@ -13,6 +13,18 @@ static struct bed {
     uint64_t index, term, written;
     struct txn__salvage salvage;
 } bed;
+
+static bool compresses;
+
+#define TEST_BOTH_FORMATS(name) \
+    static void name(void);     \
+    Test(salvage, name)         \
+    {                           \
+        name();                 \
+        compresses = true;      \
+        name();                 \
+    }                           \
+    static void name(void)
 
 static void bed_begin(void)
 {
@@ -38,7 +50,9 @@ static ProtobufCBinaryData id_of(uint64_t timestamp)
 
 static struct base_bytes commit_of(uint64_t timestamp)
 {
-    struct txn__logged_write write = { .key = BASE_BYTES_LIT("key") };
+    static const uint8_t zeros[VALUE_BYTES];
+    struct txn__logged_write write = { .key = BASE_BYTES_LIT("key"),
+                                       .value = { zeros, VALUE_BYTES } };
     struct txn__logged txn = { ch_bytes_of(id_of(timestamp)), BASE_BYTES_LIT("db"), timestamp,
                                &write, 1 };
     struct base_buf out = { 0 };
@@ -61,11 +75,14 @@ static void log_piece(struct base_bytes piece, bool more, bool steps)
     struct base_buf out = { 0 };
     txn__entry_encode(&(struct txn__entry){ .more = more,
                                             .steps = steps,
+                                            .compressed = compresses,
                                             .term = bed.term,
                                             .closed = 100000000,
                                             .zones = &zones,
                                             .body = piece },
                       &out);
+    cr_assert_eq(txn__entry_saved_bytes(base_buf_bytes(&out)) > 0,
+                 compresses && piece.len > VALUE_BYTES);
     log_raw(CON_ENTRY_COMMAND, base_buf_bytes(&out));
     base_buf_free(&out);
 }
@@ -147,7 +164,7 @@ static void is_refused(void)
     bed_end();
 }
 
-Test(salvage, what_a_member_refuses_is_an_error)
+TEST_BOTH_FORMATS(what_a_member_refuses_is_an_error)
 {
     for (int gap = 0; gap < 2; gap++) {
         bed_begin();
@@ -178,7 +195,7 @@ Test(salvage, what_a_member_refuses_is_an_error)
     is_refused();
 }
 
-Test(salvage, a_corrected_log_is_whole)
+TEST_BOTH_FORMATS(a_corrected_log_is_whole)
 {
     bed_begin();
     struct base_bytes cut = commit_of(20);
@@ -193,7 +210,7 @@ Test(salvage, a_corrected_log_is_whole)
     bed_end();
 }
 
-Test(salvage, a_gap_that_the_table_covers_costs_nothing)
+TEST_BOTH_FORMATS(a_gap_that_the_table_covers_costs_nothing)
 {
     bed_begin();
     log_commit(10);
@@ -207,7 +224,7 @@ Test(salvage, a_gap_that_the_table_covers_costs_nothing)
     bed_end();
 }
 
-Test(salvage, a_value_that_looks_like_a_commit_is_not_taken_for_one)
+TEST_BOTH_FORMATS(a_value_that_looks_like_a_commit_is_not_taken_for_one)
 {
     bed_begin();
     log_commit(10);
@@ -228,18 +245,19 @@ Test(salvage, a_value_that_looks_like_a_commit_is_not_taken_for_one)
     bed_end();
 }
 
-Test(salvage, steps_that_begin_in_the_gap_are_skipped)
+TEST_BOTH_FORMATS(steps_that_begin_in_the_gap_are_skipped)
 {
     bed_begin();
     log_gap();
-    log_piece(BASE_BYTES_LIT("the end of long steps"), false, true);
+    uint8_t end[2 * VALUE_BYTES]; /* of long steps */
+    log_piece(base_bytes(memset(end, 's', sizeof(end)), sizeof(end)), false, true);
     log_commit(30);
     recovers(0, "30");
     cr_assert_str_eq(bed.salvage.damage, "damage; commits of entries 1 to 2 may be lost");
     bed_end();
 }
 
-Test(salvage, a_new_term_begins_a_batch)
+TEST_BOTH_FORMATS(a_new_term_begins_a_batch)
 {
     bed_begin();
     log_gap();
@@ -250,7 +268,7 @@ Test(salvage, a_new_term_begins_a_batch)
     bed_end();
 }
 
-Test(salvage, the_steps_right_behind_a_gap_count)
+TEST_BOTH_FORMATS(the_steps_right_behind_a_gap_count)
 {
     bed_begin();
     prepare(10);
@@ -263,7 +281,7 @@ Test(salvage, the_steps_right_behind_a_gap_count)
     bed_end();
 }
 
-Test(salvage, a_decision_outlives_its_prepare_record)
+TEST_BOTH_FORMATS(a_decision_outlives_its_prepare_record)
 {
     /* The partner will ask for it, and would otherwise abort its part. */
     bed_begin();
@@ -282,7 +300,7 @@ Test(salvage, a_decision_outlives_its_prepare_record)
     bed_end();
 }
 
-Test(salvage, an_undecided_attempt_in_a_gap_lowers_the_bound)
+TEST_BOTH_FORMATS(an_undecided_attempt_in_a_gap_lowers_the_bound)
 {
     bed_begin();
     log_gap();

@@ -2,6 +2,7 @@
 #include "entry.h"
 
 #include "base/codec.h"
+#include "base/snappy.h"
 
 enum { WRITE_DELETE = 1 };
 
@@ -68,13 +69,17 @@ static bool take_zones(struct base_bytes *in, struct txn__zones *zones)
 void txn__entry_encode(const struct txn__entry *entry, struct base_buf *out)
 {
     base_buf_put_u8(out, TXN__ENTRY_VERSION);
+    size_t flags_at = out->len;
     base_buf_put_u8(out,
                     (entry->more ? TXN__ENTRY_MORE : 0) | (entry->steps ? TXN__ENTRY_STEPS : 0));
     base_buf_put_le64(out, entry->term);
     base_buf_put_le64(out, entry->limit);
     base_buf_put_le64(out, entry->closed);
     put_zones(entry->zones, out);
-    base_buf_put_bytes(out, entry->body);
+    if (entry->compressed && base_snappy_put_if_smaller(out, entry->body))
+        out->data[flags_at] |= TXN__ENTRY_SNAPPY;
+    else
+        base_buf_put_bytes(out, entry->body);
 }
 
 static struct base_status malformed(const char *what, struct base_bytes bytes)
@@ -88,8 +93,10 @@ static struct base_status malformed(const char *what, struct base_bytes bytes)
 uint32_t txn__entry_level(struct base_bytes bytes)
 {
     if (bytes.len < 2 || bytes.data[0] != TXN__ENTRY_VERSION ||
-        bytes.data[1] & ~(TXN__ENTRY_MORE | TXN__ENTRY_STEPS))
+        bytes.data[1] & ~(TXN__ENTRY_MORE | TXN__ENTRY_STEPS | TXN__ENTRY_SNAPPY))
         return 0;
+    if (bytes.data[1] & TXN__ENTRY_SNAPPY)
+        return TXN__ENTRY_SNAPPY_LEVEL;
     return bytes.data[1] & TXN__ENTRY_STEPS ? 2 : 1;
 }
 
@@ -103,9 +110,20 @@ struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry 
         return malformed("log entry", bytes);
     entry->more = head.data[1] & TXN__ENTRY_MORE;
     entry->steps = head.data[1] & TXN__ENTRY_STEPS;
+    entry->compressed = head.data[1] & TXN__ENTRY_SNAPPY;
     entry->zones = zones;
     entry->body = in;
     return BASE_STATUS_OK;
+}
+
+size_t txn__entry_saved_bytes(struct base_bytes bytes)
+{
+    struct txn__entry entry = { 0 };
+    struct txn__zones zones;
+    if (base_status_drop(txn__entry_decode(bytes, &entry, &zones)) != BASE_OK || !entry.compressed)
+        return 0;
+    size_t size = base_snappy_size(entry.body);
+    return size > entry.body.len && size <= TXN__PIECE_MAX ? size - entry.body.len : 0;
 }
 
 void txn__pieces_drop(struct txn__pieces *pieces)
@@ -125,8 +143,12 @@ struct base_status txn__entry_take(struct txn__pieces *pieces, uint64_t index,
         txn__pieces_drop(pieces);
     pieces->term = entry->term;
     taken->first = pieces->first = pieces->first ? pieces->first : index;
-    if (entry->body.len)
+    if (!entry->compressed) {
         base_buf_put_bytes(&pieces->body, entry->body);
+    } else if (!base_snappy_put_expanded(&pieces->body, entry->body, TXN__PIECE_MAX)) {
+        txn__pieces_drop(pieces);
+        return malformed("compressed log entry", bytes);
+    }
     if (entry->more)
         return BASE_STATUS_OK;
     struct base_buf body = pieces->body;

@@ -5,8 +5,9 @@
  * consecutive entries, and all but the last piece carry the flag `more`.
  *
  * Strings are a varint length and bytes.
- * - Entry: u8 version 2, u8 flags (1 more follows, 2 steps), le64 term, le64 limit, le64 closed
- *   (no later commit is at or below it), zones, then transactions or a piece of them.
+ * - Entry: u8 version 2, u8 flags (1 more follows, 2 steps, 4 Snappy), le64 term, le64 limit, le64
+ *   closed (no later commit is at or below it), zones, then transactions or a piece of them. With
+ *   flag 4 that piece is compressed, and needs no other entry to be decompressed (Y7).
  * - Zones: u8 number; for each: name, delegate's address, varint written, u8 flags (1 complete,
  *   2 has missed), varint since, with flag 2 varint missed.
  * - Transaction: le64 timestamp, id, database, varint writes; for each: u8 flags (1 delete),
@@ -25,10 +26,12 @@ enum {
     TXN__IMAGE_VERSION_AGREED = 3,
     TXN__ENTRY_MORE = 1,
     TXN__ENTRY_STEPS = 2,
+    TXN__ENTRY_SNAPPY = 4,
+    TXN__ENTRY_SNAPPY_LEVEL = 6,
     TXN__ZONES_MAX = 5,
     TXN__ZONE_NAME_MAX = 32,     /* with a NUL */
     TXN__TARGET_MAX = 96,        /* the same */
-    TXN__PIECE_MAX = 1000 << 10, /* body bytes of one entry; the log takes 1 MiB */
+    TXN__PIECE_MAX = 1000 << 10, /* uncompressed body bytes of one entry; the log takes 1 MiB */
     TXN__ID_BYTES = 16,
 };
 
@@ -59,10 +62,14 @@ struct txn__entry {
     const struct txn__zones *zones; /* decoding fills what it points to */
     struct base_bytes body;         /* transactions; an empty one only tells the things above */
     bool steps;                     /* the batch ends with steps */
+    /* Encoding compresses `body` if that makes it smaller. Decoding leaves it compressed. */
+    bool compressed;
 };
 void txn__entry_encode(const struct txn__entry *entry, struct base_buf *out);
 /* The feature level of an entry. 0: this program does not know its version, or a flag. */
 uint32_t txn__entry_level(struct base_bytes bytes);
+/* How much larger the entry would be without compression. 0 if it is malformed. */
+size_t txn__entry_saved_bytes(struct base_bytes bytes);
 /* `body` borrows from `bytes`. DATA_LOSS says what is wrong. */
 struct base_status txn__entry_decode(struct base_bytes bytes, struct txn__entry *entry,
                                      struct txn__zones *zones) BASE_MUST_CHECK;

@@ -31,10 +31,10 @@ static const struct ch_config_key keys[] = {
                    "transactions may abort",
                    128, 1, 128),
     CH_CONFIG(txn__config, log_bytes, "log-bytes", CH_CONFIG_SIZE, "32MiB",
-              "size of a shard's Raft log at which a member truncates it"),
+              "uncompressed size of a shard's Raft log at which a member truncates it"),
     CH_CONFIG(txn__config, behind_bytes, "behind-bytes", CH_CONFIG_SIZE, "256MiB",
-              "size of the Raft log that is kept for an unreachable zone; a zone that falls "
-              "further behind must copy the data"),
+              "uncompressed size of the Raft log that is kept for an unreachable zone; a zone "
+              "that falls further behind must copy the data"),
     CH_CONFIG(txn__config, sweep_every, "sweep-every", CH_CONFIG_DURATION, "600s",
               "longest pause between a database's turns of MVCC garbage collection"),
     CH_CONFIG(txn__config, sweep_behind, "sweep-behind", CH_CONFIG_DURATION, "60s",

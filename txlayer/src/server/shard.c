@@ -12,6 +12,7 @@
 #include "chassis/memory.h"
 #include "chassis/sample.h"
 #include "chassis/service.h"
+#include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "chassis/usage.h"
@@ -103,7 +104,7 @@ void txn__shard_batch_written(struct txn__shard *shard)
 /* ---- the size of the log ---- */
 
 /* Every member measures the log, and does so again when it starts. So a new leader knows how much
- * is kept for a zone. */
+ * is kept for a zone. Entries count uncompressed, as that zone's members keep them in memory. */
 static void measure(struct txn__shard *shard, const struct txn__arrival *arrival)
 {
     struct txn__log_size *samples = shard->samples;
@@ -112,7 +113,7 @@ static void measure(struct txn__shard *shard, const struct txn__arrival *arrival
         memmove(samples + 1, samples, TXN__SAMPLES * sizeof(*samples));
         samples[0] = (struct txn__log_size){ arrival->index, shard->bytes };
     }
-    shard->bytes += arrival->len;
+    shard->bytes += arrival->len + txn__entry_saved_bytes(base_bytes(arrival->bytes, arrival->len));
 }
 
 bool txn__shard_far_behind(const struct txn__shard *shard, uint64_t index)
@@ -198,6 +199,8 @@ static CH_WAITS struct base_status take_entry(struct txn__shard *shard,
     BASE_TRY(txn__entry_take(&shard->pieces, arrival->index,
                              base_bytes(arrival->bytes, arrival->len), &taken));
     measure(shard, arrival);
+    if (taken.entry.compressed)
+        ch_sim_probe(shard->env, "txlayer compressed entry taken");
     shard->limit = MAX(shard->limit, taken.entry.limit);
     if (taken.entry.more)
         return BASE_STATUS_OK;
@@ -297,6 +300,11 @@ static uint32_t level(void *self, struct base_bytes command)
     return known ? known : CH_LEVEL_UNKNOWN;
 }
 
+static size_t saved_bytes(void *self, struct base_bytes command)
+{
+    return txn__entry_saved_bytes(command);
+}
+
 /* Every zone must still find in the log what its data table lacks. */
 static uint64_t covered(void *self)
 {
@@ -394,6 +402,7 @@ struct base_status txn__shard_open(struct txn__shard *shard, const struct con_lo
                                    .lead = on_lead,
                                    .covered = covered,
                                    .level = level,
+                                   .saved_bytes = saved_bytes,
                                    .successor = txn__shard_successor,
                                    .self = shard };
     struct con_log_options own = *options;
