@@ -85,8 +85,9 @@ struct cell_options {
     const char *const *limits; /* "--key=value", instead of what the seed chooses; NULL: none */
     bool bursts;               /* of concurrent sums, whose reads share messages */
     enum { CELL_OPTIMISTIC, CELL_PESSIMISTIC, CELL_CHANGING } mode; /* of the default database */
-    bool patient;  /* clients neither cancel calls nor vanish, and they expect no faults */
-    bool upgrades; /* it begins one feature level down, and cell_faults raises that */
+    bool patient;   /* clients neither cancel calls nor vanish, and they expect no faults */
+    bool upgrades;  /* it begins one feature level down, and cell_faults raises that */
+    bool stays_old; /* the same, but only a recovery of machines raises it */
     /* The retention of a world whose limits bring history files within seconds; 0: it is none. */
     int64_t history_s;
 };

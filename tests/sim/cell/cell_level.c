@@ -30,7 +30,7 @@ static CH_WAITS void level_set(size_t machine, uint32_t level)
 
 void cell_level_set(size_t machine)
 {
-    level_set(machine, ch_program_level() - cell.options.upgrades);
+    level_set(machine, ch_program_level() - (cell.options.upgrades || cell.options.stays_old));
 }
 
 /* A running program that has, or has not, heard of the new level. NULL: there is none. */

@@ -308,10 +308,17 @@ static void run_seed(uint64_t seed)
     static const int64_t history_s[] = { 0, 3600, 30, 0, 3600 };
 
     world.fault = &world.faults[seed % world.fault_count];
+    /* Of four rounds of the faults, one has the previous level's formats, and one has both. */
+    uint64_t round = (seed - 1) / world.fault_count % 4;
+
     cell_watch();
     cell_begin(seed, &(struct cell_options){
                          .machines = world.machines,
-                         .history_s = world.fault->has_one_log ? 0 : history_s[seed % 5],
+                         .upgrades = round == 2,
+                         .stays_old = round == 1,
+                         .history_s = world.fault->has_one_log || round == 1 || round == 2
+                                          ? 0
+                                          : history_s[seed % 5],
                          .limits = world.fault->has_one_log ? one_log : limits });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
@@ -338,6 +345,8 @@ Test(sim_cell, one_of_two_machines_is_lost, .timeout = 1200)
 Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
 {
     run_seeds(1, DAMAGES, DAMAGE_COUNT, DAMAGE_COUNT);
+    cr_assert(seeds_first(1) != 1 || seeds_count_all(DAMAGE_COUNT) < DAMAGE_COUNT ||
+              swarm_reached("compressed frame salvaged"));
 }
 
 Test(sim_cell, a_corrected_byte_costs_no_history, .timeout = 300)

@@ -226,6 +226,8 @@ static void gap_make(struct cell_program *program, char **names, size_t count)
         for (size_t i = 0; i < count && world.rank[n] && !world.gap_rank; i++)
             if (strstr(names[i], "segment-") && commit_destroy(program, names[i], n))
                 world.gap_rank = world.rank[n];
+    if (world.gap_rank)
+        ch_sim_probe(cell_env(), "a commit's entry destroyed");
 }
 
 static int log_damage_main(struct ch_env *env, void *arg)
@@ -631,13 +633,20 @@ static void run_seed(uint64_t seed)
     memset(&world, 0, sizeof(world));
     world.failure = seed / 2 % FAILURES;
     world.safe_until = UINT64_MAX;
+    /* Of four rounds of the failures, one has the previous level's formats, and one has both. */
+    uint64_t round = seed / 2 / FAILURES % 4;
+
     /* The check reads one snapshot for longer than the shortest retention. */
-    cell_begin(seed,
-               &(struct cell_options){ .loads = 1,
-                                       .spread = seed % 2,
-                                       .history_s = seed / 3 % 3 ? 3600 : 0,
-                                       .limits = (const char *[]){ "--retention=3600s", NULL } });
+    cell_begin(seed, &(struct cell_options){
+                         .loads = 1,
+                         .spread = seed % 2,
+                         .upgrades = round == 2,
+                         .stays_old = round == 1,
+                         .history_s = seed / 3 % 3 && round != 1 && round != 2 ? 3600 : 0,
+                         .limits = (const char *[]){ "--retention=3600s", NULL } });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
+    MUST(cell.options.stays_old == !ch_sim_probe_count(cell.sim, "txlayer compressed entry taken"),
+         "the log has the wrong format");
     cell_end();
 }
 
@@ -650,6 +659,7 @@ Test(sim_cell, shards_are_recovered, .timeout = 30000)
     else
         cr_assert_eq(swarm_run(seeds_first(12000), count, run_seed), 0u);
     cr_assert(count == 1 || swarm_reached("recovery promised a commit"));
+    cr_assert(count / 2 < FAILURES || swarm_reached("a commit's entry destroyed"));
     cr_assert(excused_judge());
 }
 
