@@ -31,6 +31,7 @@ struct ch_combined {
     struct ch_account *account;
     struct ch_combined **place; /* when taken: its slot in the message */
     struct base_status status;
+    struct ch__shared *shared; /* when taken: its message */
 };
 
 struct ch_combined_message {
@@ -38,8 +39,10 @@ struct ch_combined_message {
     size_t count;
     struct ch_call_options options;
     struct base_arena *arena;
-    ProtobufCMessage **results; /* set by `send`, in `arena` */
+    ProtobufCMessage **results; /* set by `send`, in `arena`; each may be NULL */
     size_t result_count;
+    /* For a `send` that delivers results itself. An entry becomes NULL when its caller leaves. */
+    struct ch_combined *const *calls;
 };
 
 struct ch_combiner_kind {
@@ -55,6 +58,9 @@ struct ch_combiner_kind {
     struct base_status (*send)(void *self, struct ch_combined_message *message) CH_WAITS_SLOT;
     /* NULL, or called when a shared message begins and ends to need the combiner. */
     void (*hold)(void *self, bool held);
+    /* Any number of messages may be in flight, so only operations of one turn of the loop share
+     * one. It is cancelled when all its callers have left. */
+    bool windowless;
 };
 
 struct ch_combiner {
@@ -66,6 +72,7 @@ struct ch_combiner {
     ch_time begun;       /* the last message that counts as under way */
     ch_time alone_until; /* the server knows no shared messages */
     TAILQ_HEAD(, ch_combined) calls;
+    size_t gathering; /* fibers that are about to start a message for the waiting operations */
 };
 /* Shared messages run in `gate`. Everything is borrowed, and there is nothing to free. */
 void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,

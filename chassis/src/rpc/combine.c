@@ -16,6 +16,11 @@ enum {
 };
 enum { CALL_WAITING = 1, CALL_ALONE, CALL_TAKEN, CALL_DONE };
 
+struct ch__shared {
+    struct ch_fiber *fiber;
+    size_t callers; /* that still wait for the message */
+};
+
 void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,
                       struct ch_env *env, struct ch_gate *gate)
 {
@@ -30,6 +35,7 @@ static CH_WAITS struct base_status send_calls(struct ch_combiner *combiner,
 {
     struct ch_combined_message message = { .ops = BASE_NEW_ARRAY(arena, ProtobufCMessage *, count),
                                            .count = count,
+                                           .calls = calls,
                                            .options = { .deadline = deadline, .no_retry = true },
                                            .arena = arena };
     for (size_t i = 0; i < count; i++)
@@ -46,6 +52,17 @@ static void hold(struct ch_combiner *combiner, bool held)
 {
     if (combiner->kind->hold)
         combiner->kind->hold(combiner->self, held);
+}
+
+static bool has_room(const struct ch_combiner *combiner)
+{
+    return combiner->kind->windowless || combiner->under_way < WINDOW;
+}
+
+/* Whether the first operation lets the other ready fibers add theirs. */
+static bool yields(const struct ch_combiner *combiner)
+{
+    return combiner->kind->impatient || combiner->kind->windowless;
 }
 
 /* ---- shared ---- */
@@ -99,6 +116,12 @@ static const struct ch_context *context_for(struct ch_combined *const *calls, si
 
 static void start_next(struct ch_combiner *combiner);
 
+static void advance(struct ch_combiner *combiner)
+{
+    if (!combiner->gathering && has_room(combiner))
+        start_next(combiner);
+}
+
 static void begin_message(struct ch_combiner *combiner)
 {
     combiner->under_way++;
@@ -108,8 +131,7 @@ static void begin_message(struct ch_combiner *combiner)
 static void end_message(struct ch_combiner *combiner)
 {
     combiner->under_way -= combiner->under_way > 0; /* a slow one may no longer count */
-    if (combiner->under_way < WINDOW)
-        start_next(combiner);
+    advance(combiner);
 }
 
 static void run_message(void *arg)
@@ -118,14 +140,17 @@ static void run_message(void *arg)
     struct ch_combiner *combiner = arg;
     struct ch_combined *calls[CH_COMBINE_OPS_MAX];
     size_t count = gather(combiner, calls);
-    if (combiner->kind->impatient && combiner->under_way < WINDOW)
-        start_next(combiner); /* for those that could not share this message */
+    struct ch__shared shared = { ch_fiber_current(), count };
+    combiner->gathering--;
+    advance(combiner); /* for those that could not share this message */
     if (count) {
         struct base_arena arena = { 0 };
         ProtobufCMessage **results = NULL;
         ch_time deadline = 0;
-        for (size_t i = 0; i < count; i++)
-            deadline = calls[i]->deadline > deadline ? calls[i]->deadline : deadline;
+        for (size_t i = 0; i < count; i++) {
+            deadline = MAX(deadline, calls[i]->deadline);
+            calls[i]->shared = &shared;
+        }
         ch_context_share(context_for(calls, count));
         ch_account_enter(calls[0]->account);
         struct base_status status = send_calls(combiner, calls, count, deadline, &arena, &results);
@@ -156,8 +181,10 @@ static void start_next(struct ch_combiner *combiner)
         hold(combiner, true);
         struct base_status status =
             ch_gate_spawn(combiner->gate, "shared message", run_message, combiner);
-        if (!base_failed(status))
+        if (!base_failed(status)) {
+            combiner->gathering++;
             return;
+        }
         base_status_free(&status); /* too many fibers: use the caller's */
         hold(combiner, false);
     }
@@ -180,11 +207,12 @@ static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined 
         until = MIN(until, ch_in(combiner->env, PATIENCE_MS * CH_MS));
         if (combiner->waiting % combiner->kind->ops_max == 0)
             start_next(combiner);
-        if (combiner->waiting == 1 && combiner->under_way < WINDOW) {
-            ch_yield();
-            if (call->state == CALL_WAITING && combiner->under_way < WINDOW)
-                start_next(combiner);
-        }
+    }
+    if (yields(combiner) && !combiner->gathering && has_room(combiner)) {
+        combiner->gathering++;
+        ch_yield();
+        combiner->gathering--;
+        advance(combiner);
     }
     while (call->state == CALL_WAITING || call->state == CALL_TAKEN) {
         enum ch_outcome outcome =
@@ -197,6 +225,8 @@ static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined 
             finish(call, ch_outcome_status(outcome, "wait for a message to the server"));
         } else if (call->state == CALL_TAKEN) {
             *call->place = NULL;
+            if (--call->shared->callers == 0 && combiner->kind->windowless)
+                ch_fiber_cancel(call->shared->fiber);
             finish(call, ch_outcome_status(outcome, "wait for the server's answer"));
         }
     }
@@ -242,8 +272,8 @@ struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *
         combiner->under_way = 0;
         start_next(combiner);
     }
-    bool others_may_join = combiner->kind->impatient && ch_loop_current()->ready_len > 0;
-    if (combiner->under_way < WINDOW && !combiner->waiting && !others_may_join) {
+    bool others_may_join = yields(combiner) && ch_loop_current()->ready_len > 0;
+    if (has_room(combiner) && !combiner->waiting && !others_may_join) {
         call->state = CALL_ALONE;
         begin_message(combiner);
     } else {
