@@ -29,8 +29,8 @@ struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_op
 void blk_client_free(struct blk_client *client)
 {
     ch_leader_free(client->master);
-    ch_client_cache_free(client->peers);
     blk__fetcher_free(&client->fetcher);
+    ch_client_cache_free(client->peers);
     free(client);
 }
 

@@ -3,20 +3,27 @@
  * A fetch is a race of sources. A direct source has the wanted bytes themselves. Any other has the
  * same range of another part. The race ends with one direct answer, or with answers of as many
  * parts as the block has data parts. It asks the best sources, and only as many as would end it. It
- * asks further ones for those that fail or are late. A late one may still win. */
+ * asks further ones for those that fail or are late. A late one may still win.
+ *
+ * Small reads of one server that begin in the same turn of the loop share a call, because a call
+ * costs both sides more than a read from the page cache. */
 #include "fetch.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <uthash.h>
 
 #include "base/codec.h"
+#include "chassis/combine.h"
 #include "chassis/degraded.h"
+#include "chassis/version.h"
 #include "code.h"
 
 enum {
     PATIENCE_MS = 400, /* then a source is late, whatever the budget of hedges says */
+    BATCH_LEVEL = 4,
     DIRECT = BLK_PARTS_MAX,
     SOURCES_MAX = (BLK_PARTS_MAX + 1) * BLK_REPLICAS_MAX,
 };
@@ -47,13 +54,19 @@ struct race {
     struct ch_gather calls;
     struct ch_cond changed;
 };
+struct blk__batcher {
+    UT_hash_handle hh;
+    struct ch_client_cache *peers;
+    struct ch_combiner combiner;
+    char address[];
+};
 
 void blk__fetcher_init(struct blk__fetcher *fetcher, struct ch_env *env,
                        struct ch_client_cache *peers, const char *near)
 {
     const char *colon = near ? strrchr(near, ':') : NULL;
     *fetcher = (struct blk__fetcher){ .env = env, .peers = peers };
-    blk__batcher_init(&fetcher->batcher, env);
+    ch_gate_init(&fetcher->batches, env, "batches of reads");
     if (colon)
         snprintf(fetcher->host, sizeof fetcher->host, "%.*s:", (int)(colon - near), near);
     fetcher->failovers = ch_counter(env, "strata_blockstore_read_failovers_total", "",
@@ -62,10 +75,19 @@ void blk__fetcher_init(struct blk__fetcher *fetcher, struct ch_env *env,
                                  "Slow reads that were also sent to another replica");
     fetcher->rebuilds = ch_counter(env, "strata_blockstore_read_rebuilds_total", "",
                                    "reads reconstructed from a coded block");
+    fetcher->batched = ch_counter(env, "strata_blockstore_reads_batched_total", "",
+                                  "reads that shared a call with others");
 }
 
 void blk__fetcher_free(struct blk__fetcher *fetcher)
 {
+    ch_gate_stop(&fetcher->batches);
+    struct blk__batcher *batcher = fetcher->batchers, *next;
+    HASH_CLEAR(hh, fetcher->batchers);
+    for (; batcher; batcher = next) {
+        next = batcher->hh.next;
+        free(batcher);
+    }
     blk__healths_free(&fetcher->healths);
 }
 
@@ -81,6 +103,58 @@ struct base_status blk__block_check(const BLK_PB(Block) * block)
     return base_status_make(BASE_INVALID_ARGUMENT,
                             "block %" PRIu64 " has impossible numbers of replicas or parts",
                             block->id);
+}
+
+/* ---- batches ---- */
+
+struct batched_read {
+    struct ch_combined call;
+    uint8_t *out;
+    size_t len;
+    bool served;
+};
+
+/* A single read is not served, because only Read tells why one fails. */
+static CH_WAITS struct base_status send_batch(void *self, struct ch_combined_message *message)
+{
+    const struct blk__batcher *batcher = self;
+    BLK_PB(ReadBatchRequest) request = STRATA__BLOCKSTORE__V1__READ_BATCH_REQUEST__INIT;
+    BLK_PB(ReadBatchReply) * reply;
+    message->results = BASE_NEW_ARRAY(message->arena, ProtobufCMessage *, message->count);
+    message->result_count = request.n_reads = message->count;
+    if (message->count == 1)
+        return BASE_STATUS_OK;
+    request.reads = (BLK_PB(ReadRequest) **)message->ops;
+    message->options.no_retry = false;
+    BASE_TRY(ch_client_call(ch_client_cache_get(batcher->peers, base_bytes_str(batcher->address)),
+                            BLK_SERVER(READ_BATCH), &request, &message->options, message->arena,
+                            (void **)&reply));
+    for (size_t i = 0; i < MIN(message->count, reply->n_data); i++) {
+        struct batched_read *read = (struct batched_read *)message->calls[i];
+        if (read && reply->data[i].len == read->len) {
+            memcpy(read->out, reply->data[i].data, read->len);
+            read->served = true;
+        }
+    }
+    return BASE_STATUS_OK;
+}
+
+static struct ch_combiner *combiner_of(struct blk__fetcher *fetcher, struct base_bytes address)
+{
+    static const struct ch_combiner_kind kind = { .waits_for = "a shared call to the blockserver",
+                                                  .ops_max = BLK_BATCH_READS_MAX,
+                                                  .send = send_batch,
+                                                  .windowless = true };
+    struct blk__batcher *batcher;
+    HASH_FIND(hh, fetcher->batchers, address.data, address.len, batcher);
+    if (!batcher) {
+        batcher = base_calloc(1, sizeof *batcher + address.len + 1);
+        memcpy(batcher->address, address.data, address.len);
+        batcher->peers = fetcher->peers;
+        ch_combiner_init(&batcher->combiner, &kind, batcher, fetcher->env, &fetcher->batches);
+        HASH_ADD_KEYPTR(hh, fetcher->batchers, batcher->address, address.len, batcher);
+    }
+    return &batcher->combiner;
 }
 
 /* ---- sources ---- */
@@ -140,24 +214,29 @@ static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *so
 {
     struct race *race = source->race;
     struct blk__fetcher *fetcher = race->fetch->fetcher;
-    struct ch_client *server =
-        ch_client_cache_get(fetcher->peers, ch_bytes_of(source->replica->address));
+    struct base_bytes address = ch_bytes_of(source->replica->address);
     BLK_PB(ReadRequest) request = STRATA__BLOCKSTORE__V1__READ_REQUEST__INIT;
     struct ch_call_options options = { .deadline = source->deadline };
-    void *reply;
+    BLK_PB(ReadReply) * read;
     request.block = source->block;
     request.offset = source->offset;
     request.length = (uint32_t)race->len;
     request.unchecked = race->fetch->unchecked;
     request.damaged_too = race->fetch->damaged_too;
     uint8_t *out = source->part == DIRECT ? race->out : base_arena_alloc(&race->arena, race->len);
-    bool served;
-    source->data = base_bytes(out, race->len);
-    BASE_TRY(blk__batch_read(&fetcher->batcher, server, &request, source->deadline, out, &served));
-    if (served)
+    struct batched_read batched = { { &request.base, .arena = &race->arena }, out, race->len };
+    batched.call.deadline = ch_context_deadline(source->deadline);
+    /* A batch has no checksums, so it is for callers that check the bytes themselves. */
+    if (request.unchecked && race->len <= BLK_BATCH_READ_BYTES_MAX &&
+        ch_cell_level(fetcher->env) >= BATCH_LEVEL)
+        BASE_TRY(base_status_inner(ch_combine(combiner_of(fetcher, address), &batched.call)));
+    if (batched.served) {
+        source->data = base_bytes(out, race->len);
+        ch_count(fetcher->batched, 1);
         return BASE_STATUS_OK;
-    BASE_TRY(ch_client_call(server, BLK_SERVER(READ), &request, &options, &race->arena, &reply));
-    const BLK_PB(ReadReply) *read = reply;
+    }
+    BASE_TRY(ch_client_call(ch_client_cache_get(fetcher->peers, address), BLK_SERVER(READ),
+                            &request, &options, &race->arena, (void **)&read));
     source->data = ch_bytes_of(read->data);
     if (read->data.len != race->len || base_crc32c(0, read->data.data, race->len) != read->crc)
         return base_status_make(

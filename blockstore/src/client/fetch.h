@@ -4,10 +4,10 @@
 #ifndef BLK_FETCH_H
 #define BLK_FETCH_H
 
-#include "batch.h"
 #include "blk_int.h"
 #include "chassis/metrics.h"
 #include "chassis/rpc_client.h"
+#include "chassis/sync.h"
 #include "health.h"
 #include "hedge.h"
 
@@ -17,14 +17,15 @@ struct blk__fetcher {
     struct ch_client_cache *peers; /* borrowed */
     char host[64];                 /* "10.0.0.2:"; "": not known */
     struct blk__healths healths;
-    struct blk__batcher batcher;
+    struct blk__batcher *batchers; /* by address */
+    struct ch_gate batches;
     struct blk__hedge small, large; /* reads of up to a chunk, and longer ones */
-    struct ch_counter *failovers, *hedges, *rebuilds;
+    struct ch_counter *failovers, *hedges, *rebuilds, *batched;
 };
 /* `near`: "host:port" of this process, or NULL. */
 void blk__fetcher_init(struct blk__fetcher *fetcher, struct ch_env *env,
                        struct ch_client_cache *peers, const char *near);
-void blk__fetcher_free(struct blk__fetcher *fetcher);
+void blk__fetcher_free(struct blk__fetcher *fetcher) CH_WAITS; /* before its peers */
 
 struct blk__fetch {
     struct blk__fetcher *fetcher;

@@ -211,8 +211,8 @@ void blk__blockserver_close(struct blk__blockserver *self)
 {
     ch_gate_stop(&self->gate);
     ch_leader_free(self->master);
-    ch_client_cache_free(self->peers);
     blk__fetcher_free(&self->fetcher);
+    ch_client_cache_free(self->peers);
     blk__store_close(self->store);
     base_arena_free(&self->arena);
     free(self);
