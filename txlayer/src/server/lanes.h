@@ -4,6 +4,7 @@
 #ifndef TXLAYER_LANES_H
 #define TXLAYER_LANES_H
 
+#include "chassis/combine.h"
 #include "client/shards.h"
 #include "lead.h"
 #include "spread/balance.h"
@@ -63,7 +64,7 @@ struct txn__lane {
     uint64_t caught_up;  /* the zone's data table has the rows of all owners up to here … */
     uint64_t zone_since; /* … with their versions from here on */
     uint64_t applied_from, applied_to; /* scans at these timestamps need only the table (S9) */
-    struct txn__round *round;          /* NULL, or the one that still takes questions */
+    struct ch_combiner rounds;         /* set up by the first question */
     ch_time alone_until;               /* no round begins before */
     char name[];
 };

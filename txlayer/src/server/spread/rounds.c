@@ -1,17 +1,12 @@
 /* rounds.c: scans that ask the other owners at the same moment share one message to each, a
- * *round*: SPREAD.md, S8. The first scan lets the ready fibers add their questions, and then makes
- * the calls. A question that its round does not answer is asked alone, by recent.c.
- *
- * Scans come in bursts, because they share messages and timestamps. A combiner (chassis/combine.h)
- * would send the first ones of each burst alone. */
-#include <stdlib.h>
+ * *round*: SPREAD.md, S8. A question that its round does not answer is asked alone, by recent.c. */
 #include <sys/param.h>
 
 #include "chassis/sim.h"
-#include "chassis/trace.h"
 #include "message.h"
 #include "server/serving.h"
 
+typedef Strata__Txlayer__V1__RecentRequest request_t;
 typedef Strata__Txlayer__V1__RecentManyRequest many_request;
 typedef Strata__Txlayer__V1__RecentManyReply many_reply;
 
@@ -20,21 +15,10 @@ enum {
     ALONE_MS = 3000, /* after a failed round: an owner is silent, or too old to know the call */
 };
 
-struct txn__round {
-    struct base_arena arena;
-    uint64_t map;
-    Strata__Txlayer__V1__RecentRequest *requests[TXN__MESSAGE_SCANS_MAX];
-    size_t count, refs;
-    struct txn__question *calls; /* one for each other owner; NULL: it has no answers */
-    bool over;
-    struct ch_cond ended;
-};
-
 /* Copies what differs between the questions, because a scan may leave before its round is sent. */
-static void add(struct txn__round *round, const Strata__Txlayer__V1__RecentRequest *request)
+static request_t *copy_of(const request_t *request, struct base_arena *arena)
 {
-    struct base_arena *arena = &round->arena;
-    Strata__Txlayer__V1__RecentRequest *copy = TXN__MESSAGE(arena, RecentRequest, recent_request);
+    request_t *copy = TXN__MESSAGE(arena, RecentRequest, recent_request);
     copy->want = request->want;
     copy->name_changed = request->name_changed;
     copy->after = request->after;
@@ -45,83 +29,81 @@ static void add(struct txn__round *round, const Strata__Txlayer__V1__RecentReque
     copy->scan->descending = request->scan->descending;
     copy->scan->keys_only = request->scan->keys_only;
     copy->scan->limit = request->scan->limit;
-    round->requests[round->count++] = copy;
-    round->refs++;
+    return copy;
 }
 
-static CH_WAITS void send_round(struct txn__lane *lane, struct txn__round *round,
-                                const struct txn__question *questions, size_t count,
-                                ch_time deadline)
+/* Every owner's answer to one question. NULL: an owner has given none. */
+static ProtobufCMessage *answers_to(size_t place, const struct txn__question *calls, size_t count,
+                                    struct base_arena *arena)
 {
+    many_reply *answers = TXN__MESSAGE(arena, RecentManyReply, recent_many_reply);
+    answers->replies = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__RecentReply *, count);
+    for (size_t i = 0; i < count; i++) {
+        const many_reply *reply = calls[i].reply;
+        if (!reply || place >= reply->n_replies || reply->replies[place]->outcome)
+            return NULL;
+        answers->replies[answers->n_replies++] = reply->replies[place];
+    }
+    return &answers->base;
+}
+
+/* There is no round for a single question, or if the map has changed since one was made. */
+static CH_WAITS struct base_status send_round(void *self, struct ch_combined_message *round)
+{
+    struct txn__lane *lane = self;
     struct txn__shard *shard = lane->lead->shard;
-    struct base_arena *arena = &round->arena;
-    const struct txn__asking asking = { shard->client,
-                                        lane->name,
-                                        TXN__METHOD(RECENT_MANY),
-                                        true,
-                                        MIN(deadline, ch_in(shard->env, ROUND_MS * CH_MS)),
-                                        arena };
+    struct base_arena *arena = round->arena;
+    const txn__map *map = txn__lane_map(lane);
+    request_t **requests = (request_t **)round->ops;
+    round->results = BASE_NEW_ARRAY(arena, ProtobufCMessage *, round->count);
+    round->result_count = round->count;
+    for (size_t i = 0; i < round->count; i++) {
+        if (round->count == 1 || requests[i]->scan->to->map != map->version)
+            return BASE_STATUS_OK;
+        requests[i] = copy_of(requests[i], arena);
+    }
+    size_t own = txn__map_place(map, shard->index), count = map->n_owners - 1;
     struct txn__question *calls = BASE_NEW_ARRAY(arena, struct txn__question, count);
     for (size_t i = 0; i < count; i++) {
         many_request *request = TXN__MESSAGE(arena, RecentManyRequest, recent_many_request);
+        calls[i].shard = map->owners[(own + 1 + i) % map->n_owners]->shard;
+        calls[i].request = request;
         request->database = ch_data_of(lane->database);
-        request->to = txn__target_new(arena, questions[i].shard, round->map);
+        request->to = txn__target_new(arena, calls[i].shard, map->version);
         request->zone = ch_data_str(shard->zone);
-        request->requests = round->requests;
+        request->requests = requests;
         request->n_requests = round->count;
-        calls[i] = (struct txn__question){ questions[i].shard, request };
     }
-    if (base_status_drop(txn__ask(&asking, calls, count)) == BASE_OK)
-        round->calls = calls;
-    else if (!ch_cancelled() && asking.deadline < deadline)
+    ch_time until = MIN(round->options.deadline, ch_in(shard->env, ROUND_MS * CH_MS));
+    const struct txn__asking asking = { shard->client, lane->name, TXN__METHOD(RECENT_MANY),
+                                        true,          until,      arena };
+    if (base_status_drop(txn__ask(&asking, calls, count)) != BASE_OK && !ch_cancelled() &&
+        until < round->options.deadline)
         lane->alone_until = ch_in(shard->env, ALONE_MS * CH_MS);
-}
-
-static bool take_answers(const struct txn__round *round, size_t place,
-                         struct txn__question *questions, size_t count, struct base_arena *arena)
-{
-    for (size_t i = 0; i < count; i++) {
-        const many_reply *reply = round->calls[i].reply;
-        if (place >= reply->n_replies || reply->replies[place]->outcome)
-            return false;
-        questions[i].reply = ch_proto_copy(&reply->replies[place]->base, arena);
+    for (size_t i = 0; i < round->count; i++) {
+        round->results[i] = answers_to(i, calls, count, arena);
+        ch_sim_probe(shard->env, round->results[i] ? "txlayer question answered in a round"
+                                                   : "txlayer question asked again alone");
     }
-    return true;
+    return BASE_STATUS_OK;
 }
 
 bool txn__round_ask(struct txn__lane *lane, struct txn__question *questions, size_t count,
                     ch_time deadline, struct base_arena *arena)
 {
-    struct ch_env *env = lane->lead->env;
-    if (!count || ch_now(env) < lane->alone_until)
+    static const struct ch_combiner_kind kind = { "the other shards", TXN__MESSAGE_SCANS_MAX,
+                                                  .send = send_round, .windowless = true };
+    if (!count || ch_now(lane->lead->env) < lane->alone_until)
         return false;
-    const Strata__Txlayer__V1__RecentRequest *request = questions[0].request;
-    struct txn__round *round = lane->round;
-    if (!round || round->map != request->scan->to->map || round->count == TXN__MESSAGE_SCANS_MAX) {
-        round = lane->round = base_calloc(1, sizeof(*round));
-        round->map = request->scan->to->map;
-    }
-    size_t place = round->count;
-    add(round, request);
-    if (place == 0) {
-        ch_yield();
-        lane->round = lane->round == round ? NULL : lane->round;
-        if (round->count > 1)
-            send_round(lane, round, questions, count, deadline);
-        round->over = true;
-        ch_cond_broadcast(&round->ended);
-    }
-    for (enum ch_outcome outcome = CH_OK; !round->over && outcome == CH_OK;)
-        outcome = CH_TRACE_WAIT("the other shards", ch_cond_wait(&round->ended, deadline));
-    bool answered = round->calls && take_answers(round, place, questions, count, arena);
-    if (round->count > 1)
-        ch_sim_probe(env, answered ? "txlayer question answered in a round"
-                                   : "txlayer question asked again alone");
-    if (--round->refs == 0) {
-        base_arena_free(&round->arena);
-        free(round);
-    }
-    return answered;
+    if (!lane->rounds.kind)
+        ch_combiner_init(&lane->rounds, &kind, lane, lane->lead->env, &lane->lead->gate);
+    struct ch_combined call = { (void *)questions[0].request, .deadline = deadline,
+                                .arena = arena };
+    if (base_status_drop(ch_combine(&lane->rounds, &call)) != BASE_OK || !call.result)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        questions[i].reply = ((const many_reply *)call.result)->replies[i];
+    return true;
 }
 
 struct base_status txn__round_answer(struct txn__lead *lead, const many_request *request,
