@@ -1,5 +1,6 @@
-/* chassis/combine.h: operations for one server that wait at the same time share one message. There
- * is no timer: the first ones go at once, and the rest gathers while they are in flight.
+/* chassis/combine.h: operations for one server that wait at the same time share one message. The
+ * first one goes at once, and the rest gathers while a *window* of three messages is in flight.
+ * Under load, small operations that begin in the same turn of the loop share a message too.
  *
  * A single operation is sent on its caller's own fiber. A shared message has its own fiber, the
  * latest deadline of its operations, and the context that all its callers have in common. So a
@@ -43,6 +44,7 @@ struct ch_combined_message {
     size_t result_count;
     /* For a `send` that delivers results itself. An entry becomes NULL when its caller leaves. */
     struct ch_combined *const *calls;
+    bool typical; /* set by `send` of an adaptive kind: the server took no shortcut to the answer */
 };
 
 struct ch_combiner_kind {
@@ -61,6 +63,10 @@ struct ch_combiner_kind {
     /* Any number of messages may be in flight, so only operations of one turn of the loop share
      * one. It is cancelled when all its callers have left. */
     bool windowless;
+    /* Not NULL: the window is adaptive. While round trips take several times as long as the fastest
+     * recent one, a message waits up to 10 ms for those in flight, and grows. It does not if
+     * one of its operations is urgent. */
+    bool (*is_urgent)(const ProtobufCMessage *op);
 };
 
 struct ch_combiner {
@@ -73,6 +79,11 @@ struct ch_combiner {
     ch_time alone_until; /* the server knows no shared messages */
     TAILQ_HEAD(, ch_combined) calls;
     size_t gathering; /* fibers that are about to start a message for the waiting operations */
+    bool sharing;     /* the last message had several operations */
+    /* An adaptive window's fastest round trips, in this period and the one before. */
+    ch_time fastest, fastest_before, period_end;
+    ch_time delay;        /* from one message to the next, while any is in flight */
+    struct ch_cond hurry; /* ends that delay */
 };
 /* Shared messages run in `gate`. Everything is borrowed, and there is nothing to free. */
 void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,

@@ -1,4 +1,10 @@
-/* combine.c: see chassis/combine.h. */
+/* combine.c: see chassis/combine.h.
+ *
+ * The adaptive window uses the signal of TCP Vegas. The fastest recent round trip is what distance
+ * and syncs cost, and more messages in flight hide that cost. A message may also wait for the sync
+ * of an earlier one. What it takes beyond twice the fastest trip is work, or a queue for a CPU, and
+ * fewer, larger messages reduce both. So the delay between messages is twice that excess. At four
+ * times the fastest trip it is a whole trip, and only one message is in flight. */
 #include "chassis/combine.h"
 
 #include <sys/param.h>
@@ -13,6 +19,13 @@ enum {
     RETRY_MS = 400,      /* for an operation beyond those */
     PATIENCE_MS = 200,
     UNKNOWN_S = 60, /* before a server that knows no shared messages is tried again */
+    /* While the window has room, more than this is split into several messages, so that the client
+     * and the server work at the same time. */
+    SMALL_BYTES = 48 << 10,
+    DELAY_MS_MAX = 10,
+    DELAYED_MAX = 32, /* operations; more would save little for each */
+    DELAY_TRIPS = 8,  /* the delay is a moving average of so many */
+    PERIOD_S = 5,
 };
 enum { CALL_WAITING = 1, CALL_ALONE, CALL_TAKEN, CALL_DONE };
 
@@ -28,6 +41,38 @@ void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kin
     TAILQ_INIT(&combiner->calls);
 }
 
+/* Single operations show that there is too little load for a delay to gain anything. */
+static void adapt(struct ch_combiner *combiner, ch_time trip, size_t count)
+{
+    if (ch_now(combiner->env) >= combiner->period_end) {
+        combiner->fastest_before = combiner->period_end ? combiner->fastest : trip;
+        combiner->fastest = trip;
+        combiner->period_end = ch_in(combiner->env, PERIOD_S * CH_S);
+    }
+    combiner->fastest = MIN(combiner->fastest, trip);
+    ch_time excess = trip - 2 * MIN(combiner->fastest, combiner->fastest_before);
+    ch_time delay = count > 1 && excess > 0 ? 2 * MIN(excess, DELAY_MS_MAX * CH_MS) : 0;
+    combiner->delay = (combiner->delay * (DELAY_TRIPS - 1) + delay) / DELAY_TRIPS;
+}
+
+static ch_time delay_end(const struct ch_combiner *combiner)
+{
+    return combiner->begun + MIN(combiner->delay, DELAY_MS_MAX * CH_MS);
+}
+
+/* Whether the next message waits for those in flight, although the window has room. */
+static bool is_delayed(const struct ch_combiner *combiner)
+{
+    if (!combiner->delay || !combiner->under_way || combiner->waiting >= DELAYED_MAX ||
+        ch_now(combiner->env) >= delay_end(combiner))
+        return false;
+    for (struct ch_combined *call = TAILQ_FIRST(&combiner->calls); call;
+         call = TAILQ_NEXT(call, link))
+        if (combiner->kind->is_urgent(call->op))
+            return false;
+    return true;
+}
+
 static CH_WAITS struct base_status send_calls(struct ch_combiner *combiner,
                                               struct ch_combined *const *calls, size_t count,
                                               ch_time deadline, struct base_arena *arena,
@@ -40,7 +85,11 @@ static CH_WAITS struct base_status send_calls(struct ch_combiner *combiner,
                                            .arena = arena };
     for (size_t i = 0; i < count; i++)
         message.ops[i] = calls[i]->op;
+    ch_time sent = ch_now(combiner->env);
+    combiner->sharing = count > 1;
     BASE_TRY(combiner->kind->send(combiner->self, &message));
+    if (message.typical && combiner->kind->is_urgent)
+        adapt(combiner, ch_now(combiner->env) - sent, count);
     *results = message.results;
     if (message.result_count != count)
         return base_status_make(BASE_INTERNAL, "%zu operations, but %zu results", count,
@@ -60,9 +109,10 @@ static bool has_room(const struct ch_combiner *combiner)
 }
 
 /* Whether the first operation lets the other ready fibers add theirs. */
-static bool yields(const struct ch_combiner *combiner)
+static bool yields(const struct ch_combiner *combiner, const struct ch_combined *call)
 {
-    return combiner->kind->impatient || combiner->kind->windowless;
+    return combiner->kind->impatient || combiner->kind->windowless ||
+           ((combiner->under_way || combiner->sharing) && call->bytes <= SMALL_BYTES);
 }
 
 /* ---- shared ---- */
@@ -85,14 +135,16 @@ static bool same_client(const struct ch_combined *one, const struct ch_combined 
 /* Takes the first waiting operation and those that may share its message. */
 static size_t gather(struct ch_combiner *combiner, struct ch_combined **calls)
 {
-    size_t count = 0, bytes = 0, keys = 0;
+    size_t count = 0, bytes = 0, keys = 0, bytes_max = combiner->kind->bytes_max;
+    if (combiner->kind->is_urgent && has_room(combiner))
+        bytes_max = MIN(bytes_max, SMALL_BYTES);
     struct ch_combined *call, *next, *first = TAILQ_FIRST(&combiner->calls);
     for (call = first; call && count < combiner->kind->ops_max; call = next) {
         next = TAILQ_NEXT(call, link);
         if (!same_client(call, first))
             continue;
-        if (count && (bytes + call->bytes > combiner->kind->bytes_max ||
-                      keys + call->keys > combiner->kind->keys_max))
+        if (count &&
+            (bytes + call->bytes > bytes_max || keys + call->keys > combiner->kind->keys_max))
             break;
         TAILQ_REMOVE(&combiner->calls, call, link);
         combiner->waiting--;
@@ -120,6 +172,8 @@ static void advance(struct ch_combiner *combiner)
 {
     if (!combiner->gathering && has_room(combiner))
         start_next(combiner);
+    else if (!is_delayed(combiner))
+        ch_cond_signal(&combiner->hurry);
 }
 
 static void begin_message(struct ch_combiner *combiner)
@@ -139,6 +193,9 @@ static void run_message(void *arg)
     CH_FIBER_ENTRY();
     struct ch_combiner *combiner = arg;
     struct ch_combined *calls[CH_COMBINE_OPS_MAX];
+    while (is_delayed(combiner) && ch_cond_wait(&combiner->hurry, delay_end(combiner)) == CH_OK)
+        continue;
+    begin_message(combiner);
     size_t count = gather(combiner, calls);
     struct ch__shared shared = { ch_fiber_current(), count };
     combiner->gathering--;
@@ -176,8 +233,7 @@ static void start_next(struct ch_combiner *combiner)
     struct ch_combined *call = TAILQ_FIRST(&combiner->calls);
     if (!call)
         return;
-    begin_message(combiner);
-    if (combiner->waiting > 1) {
+    if (combiner->waiting > 1 || is_delayed(combiner)) {
         hold(combiner, true);
         struct base_status status =
             ch_gate_spawn(combiner->gate, "shared message", run_message, combiner);
@@ -188,6 +244,7 @@ static void start_next(struct ch_combiner *combiner)
         base_status_free(&status); /* too many fibers: use the caller's */
         hold(combiner, false);
     }
+    begin_message(combiner);
     TAILQ_REMOVE(&combiner->calls, call, link);
     combiner->waiting--;
     call->state = CALL_ALONE;
@@ -208,12 +265,12 @@ static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined 
         if (combiner->waiting % combiner->kind->ops_max == 0)
             start_next(combiner);
     }
-    if (yields(combiner) && !combiner->gathering && has_room(combiner)) {
+    if (yields(combiner, call) && !combiner->gathering && has_room(combiner)) {
         combiner->gathering++;
         ch_yield();
         combiner->gathering--;
-        advance(combiner);
     }
+    advance(combiner);
     while (call->state == CALL_WAITING || call->state == CALL_TAKEN) {
         enum ch_outcome outcome =
             CH_TRACE_WAIT(combiner->kind->waits_for, ch_cond_wait(&call->changed, until));
@@ -270,10 +327,11 @@ struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *
     call->status = BASE_STATUS_OK;
     if (combiner->kind->impatient && now - combiner->begun >= PATIENCE_MS * CH_MS) {
         combiner->under_way = 0;
-        start_next(combiner);
+        advance(combiner);
     }
-    bool others_may_join = yields(combiner) && ch_loop_current()->ready_len > 0;
-    if (has_room(combiner) && !combiner->waiting && !others_may_join) {
+    bool others_may_join =
+        is_delayed(combiner) || (yields(combiner, call) && ch_loop_current()->ready_len > 0);
+    if (has_room(combiner) && !combiner->waiting && !combiner->gathering && !others_may_join) {
         call->state = CALL_ALONE;
         begin_message(combiner);
     } else {

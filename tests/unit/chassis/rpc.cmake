@@ -20,6 +20,7 @@ if(TARGET chassis)
   endforeach()
   strata_test(test_admission SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_admission.c DEPS chassis PRIVATE_OF chassis)
   strata_test(test_budget SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_budget.c DEPS chassis PRIVATE_OF chassis)
-  strata_test(test_combine SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_combine.c DEPS chassis proto_wkt)
+  strata_test(test_combine SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_combine.c
+    ${CMAKE_CURRENT_LIST_DIR}/rpc/test_combine_window.c DEPS chassis proto_wkt)
   strata_test(test_rpc_parts SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_rpc_parts.c DEPS chassis ZLIB::ZLIB PRIVATE_OF chassis)
 endif()

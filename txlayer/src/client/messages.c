@@ -1,7 +1,7 @@
 /* messages.c: the kinds of messages that the operations of a route share (chassis/combine.h). */
 #include "client_int.h"
 
-enum { MESSAGE_BYTES_MAX = 2 << 20 };
+enum { MESSAGE_BYTES_MAX = 2 << 20, DELAYED_BYTES_MAX = 4 << 10 };
 #define WAITS_FOR "a shared message to the txserver"
 
 static CH_WAITS struct base_status send_gets(void *self, struct ch_combined_message *message)
@@ -52,7 +52,17 @@ static CH_WAITS struct base_status send_commits(void *self, struct ch_combined_m
                             message->arena, (void **)&reply));
     message->results = (ProtobufCMessage **)reply->results;
     message->result_count = reply->n_results;
+    /* A refused or repeated commit does not wait for the log. */
+    for (size_t i = 0; i < reply->n_results; i++)
+        message->typical |= reply->results[i]->timestamp && !reply->results[i]->repeated;
     return BASE_STATUS_OK;
+}
+
+/* Others may wait for a commit's locks or intents, and a large one costs more than a message. */
+static bool is_urgent(const ProtobufCMessage *message)
+{
+    const txn__commit_op *op = (const txn__commit_op *)message;
+    return op->locker.len || op->attempt || op->transaction.len > DELAYED_BYTES_MAX;
 }
 
 static void hold(void *self, bool held)
@@ -76,6 +86,7 @@ void txn__combiners_init(struct txn__route *route, struct ch_env *env, struct ch
                                                      .ops_max = CH_COMBINE_OPS_MAX,
                                                      .bytes_max = MESSAGE_BYTES_MAX,
                                                      .send = send_commits,
+                                                     .is_urgent = is_urgent,
                                                      .hold = hold };
     static const struct ch_combiner_kind scans = { .waits_for = WAITS_FOR,
                                                    .ops_max = TXN__MESSAGE_SCANS_MAX,
