@@ -33,6 +33,7 @@ struct ch_combined {
     struct ch_combined **place; /* when taken: its slot in the message */
     struct base_status status;
     struct ch__shared *shared; /* when taken: its message */
+    ch_time arrived;
 };
 
 struct ch_combined_message {

@@ -57,7 +57,9 @@ static void adapt(struct ch_combiner *combiner, ch_time trip, size_t count)
 
 static ch_time delay_end(const struct ch_combiner *combiner)
 {
-    return combiner->begun + MIN(combiner->delay, DELAY_MS_MAX * CH_MS);
+    const struct ch_combined *oldest = TAILQ_FIRST(&combiner->calls);
+    ch_time since = oldest ? MIN(oldest->arrived, combiner->begun) : combiner->begun;
+    return since + MIN(combiner->delay, DELAY_MS_MAX * CH_MS);
 }
 
 /* Whether the next message waits for those in flight, although the window has room. */
@@ -320,6 +322,7 @@ struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *
                                                      "%d operations wait for the server",
                                                      WAITING_MAX),
                                     RETRY_MS);
+    call->arrived = now;
     call->changed = (struct ch_cond){ 0 };
     call->context = ch_context_current();
     call->spans = ch_spans();

@@ -114,3 +114,23 @@ Test(window, lets_others_pass_a_message_that_waits)
     cr_assert(world.stuck_ops && world.stuck_ops < CALLERS);
     cr_assert_eq(world.slow_ops, world.stuck_ops);
 }
+
+static CH_WAITS struct base_status serve_slowly(void *env, struct ch_combined_message *message)
+{
+    message->results = BASE_NEW_ARRAY(message->arena, ProtobufCMessage *, 1);
+    message->result_count = 1;
+    world.combiner.delay = CH_S;
+    world.ops = OPS; /* no caller sends a second one */
+    ch_sleep_until(env, ch_in(env, CH_S));
+    return BASE_STATUS_OK;
+}
+
+Test(window, delays_do_not_add_up_for_operations_that_share_no_message)
+{
+    struct ch_combiner_kind kind = { "a message", 1, .send = serve_slowly, .is_urgent = is_urgent };
+    struct ch_sim *sim = ch_sim_new(1);
+    world = (struct world){ 3 };
+    ch_sim_do(sim, run_callers, &kind, ch_sim_now(sim) + 10 * CH_S);
+    ch_sim_free(sim);
+    cr_assert(world.took > 3 * CH_S && world.took <= 3 * CH_S + 21 * CH_MS);
+}
