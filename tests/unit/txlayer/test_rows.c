@@ -246,8 +246,14 @@ Test(rows, index_entries_do_not_evict_entities)
     enum { READ = 400, WRITTEN = 5000, BYTES_MAX = 100000 };
     struct txn__rows *rows = txn__rows_new(BYTES_MAX, 0, 1);
     struct txn__seen seen = { true, 1, value_of(1) };
-    for (uint32_t i = 0; i < READ; i++)
+    for (uint32_t i = 1; i < READ; i++)
         txn__rows_fill(rows, base_bytes(&i, 4), 1, &seen);
+    for (uint64_t at = 1; at <= 2; at++) { /* the first entity is deleted, and written again */
+        struct base_bytes value = at == 1 ? BASE_BYTES_EMPTY : seen.value;
+        txn__rows_applied(rows,
+                          txn__rows_put(rows, base_bytes("\0\0\0", 4), at, at == 1, value, false));
+        txn__rows_applied_all(rows);
+    }
     for (uint32_t i = READ; i < WRITTEN; i++) {
         txn__rows_applied(rows, put_bare(rows, base_bytes(&i, 4)));
         txn__rows_applied_all(rows);

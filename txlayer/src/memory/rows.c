@@ -373,8 +373,10 @@ struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key
 {
     uint64_t hash = hash_of(rows, key);
     struct row *row = find(rows, key, hash);
-    /* A loader has looked for each row that it adds. That is no reason to cache the row. */
-    if (!row || (bulk && !row->newest->timestamp && evict_row(rows, row)))
+    /* A loader has looked for each row that it adds. That is no reason to cache the row. And a
+     * deleted row that gets a value again belongs in the main pool. */
+    bool misplaced = row && (bulk ? !row->newest->timestamp : value.len && row->pool == POOL_BARE);
+    if (!row || (misplaced && evict_row(rows, row)))
         row = row_new(rows, key, hash, bulk ? POOL_BULK : value.len ? POOL_MAIN : POOL_BARE);
     else if (!row->unapplied)
         TAILQ_REMOVE(row->held ? &rows->pinned : &rows->uses[row->pool], row, use);
