@@ -65,7 +65,7 @@ static void run_seed(uint64_t seed)
                                   NULL };
     world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk : NULL;
     /* At level 6, the leaders begin to compress their entries during the workload. */
-    world_stamp = seed % 13 < 9 ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "4 test";
+    world_stamp = seed % 13 > 3 ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "4 test";
     struct run run = { world_new(seed, zones, 3, extra), (unsigned)(mix >> 40) & NEMESIS_ALL };
     if (horizons)
         world_take_horizons(run.world);
