@@ -21,4 +21,5 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
            a_machine_that_is_cut_off_costs_others_seconds wrong_clocks_in_a_swarm_of_faults
            two_of_three_machines_are_lost one_of_two_machines_is_lost the_only_machine_has_a_damaged_log)
   target_compile_definitions(sim_cell PRIVATE CELL_JOBS_DIR="${CMAKE_SOURCE_DIR}/jobs" CELL_LEVEL="${STRATA_LEVEL}")
+  target_link_options(sim_cell PRIVATE LINKER:--wrap=ch_process_each)
 endif()

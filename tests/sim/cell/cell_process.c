@@ -342,3 +342,18 @@ void ch_process_free(struct ch_process *process)
 {
     free(process);
 }
+
+/* Replaces the list of the host's processes. An agent finds only its own machine's in its /proc. */
+struct base_status cell_process_each(ch_process_visit_fn *visit,
+                                     void *self) __asm__("__wrap_ch_process_each");
+struct base_status cell_process_each(ch_process_visit_fn *visit, void *self)
+{
+    for (size_t i = 0; i < cell.program_count; i++) {
+        const struct cell_program *program = cell.programs[i];
+        const struct base_buf text = { (uint8_t *)program->environ_text, program->environ_len };
+
+        if (text.data && ch_sim_running(program->node))
+            visit(self, program->pid, &text);
+    }
+    return BASE_STATUS_OK;
+}
