@@ -25,6 +25,7 @@ enum ch_ext {
     CH_EXT_PROCESS,
     CH_EXT_TROUBLE,
     CH_EXT_AUDIT,
+    CH_EXT_THREAD_LOAD,
     CH_EXT_COUNT
 };
 

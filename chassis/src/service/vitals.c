@@ -9,14 +9,6 @@
 #include "sampler.h"
 #include "service_int.h"
 
-struct ch_loop_times ch_loop_times(struct ch_env *env)
-{
-    if (env->simulated)
-        return (struct ch_loop_times){ 0 };
-    return (struct ch_loop_times){ (uint64_t)ch__clock_read(CLOCK_THREAD_CPUTIME_ID),
-                                   ch__starved_ns() };
-}
-
 static void admission_gauges(struct ch_env *env, const struct ch_admission *admission)
 {
     ch_gauge(env, "strata_admission_running", "", "Calls that were admitted and still run.")

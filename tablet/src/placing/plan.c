@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "chassis/scaling.h"
 #include "metadata/metadata_key.h"
 
 static const float BUSY = 0.8f, ROOM = 0.5f, DOOR_FULL = 0.6f, STARVED = 0.1f, RELIEF_MIN = 0.005f;
@@ -50,12 +51,9 @@ static bool is_free(const struct view *view, const struct tab_seen *tablet)
 
 /* ---- relief ---- */
 
-/* The machines of a cell on one computer have different loopback addresses. */
 static bool share_cores(const struct tab_host *a, const struct tab_host *b)
 {
-    const char *port = strrchr(a->address, ':');
-    size_t len = port && strncmp(a->address, "127.", 4) != 0 ? (size_t)(port - a->address) + 1 : 4;
-    return strncmp(a->address, b->address, len) == 0;
+    return ch_share_cores(a->address, b->address);
 }
 
 static struct tab_host *helper_of(const struct view *view, const struct tab_host *busy)

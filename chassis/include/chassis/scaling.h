@@ -1,0 +1,33 @@
+/* chassis/scaling.h: what the layers share in order to use a cluster's capacity by themselves. All
+ * of it only steers work. No guarantee depends on it. No waits. */
+#ifndef CHASSIS_SCALING_H
+#define CHASSIS_SCALING_H
+
+#include <stdbool.h>
+
+#include "chassis/event.h"
+
+/* The shares of the time, from 0 to 1, in which the event loop's thread ran, and in which it waited
+ * for a core or for its CPU quota. The thread is saturated when their sum is near 1. */
+struct ch_thread_load {
+    float busy, starved;
+};
+/* The load in the last second, or since the previous call if that is longer ago. It is cheap enough
+ * for every request. */
+struct ch_thread_load ch_thread_load(struct ch_env *env);
+/* Sets the load of a simulated env, which is 0 otherwise. */
+void ch_thread_load_simulate(struct ch_env *env, struct ch_thread_load load);
+/* Whether two addresses, "host:port", are on one host. Work that moves between their processes does
+ * not help one that waits for a core. */
+bool ch_share_cores(const char *a, const char *b);
+
+/* The clustermaster keeps this name; %s is the cell. It holds CH_SCALING_ACTIVE while tasks and
+ * shards may be added or moved without a command. Otherwise it is missing, or holds the reason. */
+#define CH_SCALING_STATE_NAME "/%s/scaling/state"
+#define CH_SCALING_ACTIVE "active"
+
+/* Logs a decision with its reason, as an event that the console lists among the decisions. */
+#define CH_SCALING_EVENT "scaling: "
+#define ch_scaling_event(env, ...) ch_event((env), CH_LOG_INFO, CH_SCALING_EVENT __VA_ARGS__)
+
+#endif
