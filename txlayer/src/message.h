@@ -8,6 +8,7 @@ enum {
     TXN__MESSAGE_SCANS_MAX = 16,
     TXN__MESSAGE_KEYS_MAX = 10000,        /* of all gets in it */
     TXN__MESSAGE_KEY_BYTES_MAX = 8 << 20, /* of these keys; a client asks for the others later */
+    TXN__BULK_KEYS_MIN = 256, /* a get of so many keys is taken for a part of a long walk */
 };
 
 /* Below this name of a zone lie the holds on old versions: locks whose value is a timestamp. */

@@ -51,6 +51,11 @@ void world_use_small_bulk(struct ch_env *env, const struct world_server *server)
     BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_small_bulk", "fail")));
 }
 
+void world_use_followers(struct ch_env *env, const struct world_server *server)
+{
+    BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_busy_with_reads", "fail@0.7")));
+}
+
 void world_start(struct world *world, size_t i)
 {
     struct world_server *server = &world->servers[i];

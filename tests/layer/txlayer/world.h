@@ -44,6 +44,8 @@ extern const char *world_stamp;
 extern void (*world_on_start)(struct ch_env *env, const struct world_server *server);
 /* For world_on_start: a commit of two rows is a bulk commit (bulk.h). */
 void world_use_small_bulk(struct ch_env *env, const struct world_server *server);
+/* For world_on_start: followers serve most reads. */
+void world_use_followers(struct ch_env *env, const struct world_server *server);
 
 /* Among the flags: the servers of the last zone are witnesses. */
 #define WORLD_WITNESS "last-zone-is-a-witness"

@@ -18,7 +18,7 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
            serves_during_a_partial_failure serves_while_a_link_between_zones_fails overload_and_clean_failures_degrade_no_machine
            full_disks_* machines_come_and_go a_machine_that_fails_again_returns_later
            one_kind_of_fault a_seed_is_one_run an_acknowledged_write_that_is_not_there_is_found a_disk_that_lies_about_sync_is_found
-           a_machine_that_is_cut_off_costs_others_seconds wrong_clocks_in_a_swarm_of_faults
+           a_machine_that_is_cut_off_costs_others_seconds wrong_clocks_in_a_swarm_of_faults reads_at_followers_in_a_swarm_of_faults
            two_of_three_machines_are_lost one_of_two_machines_is_lost the_only_machine_has_a_damaged_log)
   target_compile_definitions(sim_cell PRIVATE CELL_JOBS_DIR="${CMAKE_SOURCE_DIR}/jobs" CELL_LEVEL="${STRATA_LEVEL}")
   target_link_options(sim_cell PRIVATE LINKER:--wrap=ch_process_each)

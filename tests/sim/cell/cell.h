@@ -78,6 +78,7 @@ struct cell_options {
      * groups span all three. */
     bool zones;
     bool spread;     /* entity groups move between the shards: at random, and by their load */
+    bool followers;  /* they serve most reads */
     bool aging;      /* it has data that expires (cell_clocks.c) */
     bool large;      /* m1 has the cores for CELL_FURTHER further queryservers and tabletservers */
     bool endpoints;  /* each machine has one queryserver and one tabletserver, as real hosts do */

@@ -176,6 +176,8 @@ static int program_main(struct ch_env *env, void *arg)
         zones_write(env);
     if (cell.seed % 5 < 3)
         BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_small_bulk", "fail")));
+    if (cell.options.followers)
+        BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_busy_with_reads", "fail@0.7")));
     return ch_service_main(env, &program->args);
 }
 

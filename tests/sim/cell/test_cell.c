@@ -80,6 +80,7 @@ static uint64_t run_seed(uint64_t seed, struct plan plan, struct cell_options op
     options.aging = plan.kinds & FAULT_CLOCK;
     /* No other choice is made modulo 7, so upgrades meet all of them. */
     options.upgrades = plan.kinds && seed % 7 < 2;
+    options.followers |= seed % 11 < 3;
     cell_begin(seed, &options);
     ch_sim_do(cell.sim, run, &plan, RUN_S * CH_S);
     trace = ch_sim_trace(cell.sim);
@@ -87,9 +88,10 @@ static uint64_t run_seed(uint64_t seed, struct plan plan, struct cell_options op
         fprintf(stderr,
                 "seed %" PRIu64 ": kinds %x, loads %x, %" PRIu64 " calls ok, %" PRIu64
                 " failed, %" PRIu64 " commits unknown, %" PRIu64 " settled by another try, %" PRIu64
-                " faults, %" PRIu64 " starts, %.0f s\n",
+                " faults, %" PRIu64 " starts, %" PRIu64 " reads at followers, %.0f s\n",
                 seed, plan.kinds, plan.loads, cell.counts.ok, cell.counts.failed,
                 cell.counts.unknown, cell.counts.again, cell.counts.faults, cell.counts.starts,
+                ch_sim_probe_count(cell.sim, "txlayer read at a follower"),
                 (double)ch_sim_now(cell.sim) / 1e9);
     cell_end();
     return trace;
@@ -324,6 +326,25 @@ Test(sim_cell, wrong_clocks_in_a_swarm_of_faults, .timeout = 30000)
 {
     /* Nothing is deleted early. Every fifth world has zones of one machine, and so no majority. */
     swarm(seeds_first(8000), seeds_count(10), clocks_and_some_kinds);
+}
+
+static void followers_and_some_kinds(uint64_t seed)
+{
+    uint64_t bits = mix(seed);
+    unsigned others = (unsigned)(bits >> 8) & (unsigned)(bits >> 26) & (unsigned)(bits >> 44);
+
+    run_seed(seed,
+             (struct plan){
+                 FAULT_CUT | FAULT_CUT_ONE_WAY | FAULT_PAUSE | FAULT_CLOCK | (others & FAULTS_ALL),
+                 20 * CH_S, 4 * CH_S, LOAD_LISTS | (seed % 2 ? LOAD_REGISTERS : LOAD_TICKETS) },
+             (struct cell_options){ .followers = true, .spread = seed % 3 == 0 });
+}
+
+Test(sim_cell, reads_at_followers_in_a_swarm_of_faults, .timeout = 30000)
+{
+    /* Always partitions, pauses and wrong clocks. Every third database is on several shards. */
+    swarm(seeds_first(14000), seeds_count(6), followers_and_some_kinds);
+    cr_assert(seeds_count(6) == 1 || swarm_reached("txlayer read at a follower"));
 }
 
 Test(sim_cell, a_seed_is_one_run, .timeout = 300)

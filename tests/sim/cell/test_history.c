@@ -106,6 +106,7 @@ static void run_seed(uint64_t seed)
     cell_begin(
         seed, &(struct cell_options){ .loads = LOAD_PAST,
                                       .history_s = retentions_s[seed % 5],
+                                      .followers = seed % 11 < 5,
                                       .spread = seed % 2,
                                       .zones = seed % 3 == 0,
                                       .upgrades = seed % 7 < 2,

@@ -63,7 +63,9 @@ static void run_seed(uint64_t seed)
                                   "--spread-every=2s",
                                   seed % 4 == 0 ? WORLD_WITNESS : NULL,
                                   NULL };
-    world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk : NULL;
+    world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk
+                     : seed % 13 % 3    ? NULL
+                                        : world_use_followers;
     /* At level 6, the leaders begin to compress their entries during the workload. */
     world_stamp = seed % 13 > 3 ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "4 test";
     struct run run = { world_new(seed, zones, 3, extra), (unsigned)(mix >> 40) & NEMESIS_ALL };

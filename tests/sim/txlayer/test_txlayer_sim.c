@@ -59,9 +59,14 @@ static void run_seed(uint64_t seed, size_t zones, unsigned kinds)
                                   seed % 4 ? "--cache-bytes=3KiB" : "--cache-bytes=64MiB",
                                   zones > 1 && seed % 2 ? WORLD_WITNESS : NULL,
                                   NULL };
-    world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk : NULL;
+    world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk
+                     : seed % 13 % 3    ? NULL
+                                        : world_use_followers;
     struct run run = { .kinds = kinds };
-    run.world = world_new(seed, zones, zones > 1 || seed % 5 ? 3 : 1, extra);
+    size_t servers = zones > 1 || seed % 5 ? 3 : 1;
+    if (zones > 1 && world_on_start == world_use_followers)
+        servers = 5; /* so that a delegate has a follower */
+    run.world = world_new(seed, zones, servers, extra);
     if (horizons)
         world_take_horizons(run.world);
     ch_sim_do(run.world->sim, run_world, &run, 2000 * CH_S);
@@ -127,7 +132,7 @@ Test(txlayer_sim, everything_at_once)
 
 Test(txlayer_sim, zones_that_come_and_go)
 {
-    /* Three zones with a txserver each, and clients in two of them. In every other world the third
+    /* Three zones with one or two txservers each, and clients in two of them. In every other world the third
      * zone is a witness. Reads and writes in all zones fit one order, whatever is cut, paused or
      * burns down. */
     run_seeds(500000, SEEDS / 2, 3, NEMESIS_CRASH | NEMESIS_CUT_PEERS | NEMESIS_PAUSE);

@@ -1,6 +1,6 @@
 # The pure parts of the transaction layer against naive models.
 if(TARGET txlayer_memory)
-  foreach(test changes conflict written gaps locks entry oracle pages ids votes)
+  foreach(test changes conflict written gaps locks entry oracle pages ids shares votes)
     strata_test(test_txn_${test} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${test}.c DEPS txlayer_memory PRIVATE_OF txlayer)
   endforeach()
   strata_test(test_txn_rows SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_rows.c DEPS txlayer_memory PRIVATE_OF txlayer

@@ -20,6 +20,7 @@ enum {
      * takes one to two seconds until there is another one: calls that went to the first should
      * notice it by then. */
     TXN__TRY_MS = 1000,
+    TXN__FOLLOWER_TRY_MS = 500, /* for a short read */
     TXN__TRY_MS_MAX = 8000,
     TXN__TRY_MIB_MS = 400, /* added for each MiB that a try carries */
     TXN__CLIENT_RETRY_MS_MIN = 4,
@@ -49,7 +50,8 @@ struct txn__route {
     UT_hash_handle hh;
     struct ch_client *leader;
     struct ch_combiner combiners[TXN__KINDS];
-    const char *zone, *label; /* of this client */
+    const char *zone, *label;         /* of this client */
+    struct txn__followers *followers; /* NULL: its server has never named any */
     size_t refs;
     char key[]; /* its way, shard and database */
 };
@@ -67,6 +69,9 @@ void txn__leaders_free(struct txn__leaders *leaders) CH_WAITS;
 struct base_status txn__route_find(struct txn__leaders *leaders, struct txn__goal goal,
                                    ch_time deadline,
                                    struct txn__route **route) CH_WAITS BASE_MUST_CHECK;
+/* A route that is not remembered. The caller has its only reference. */
+struct txn__route *txn__route_new(struct txn__leaders *leaders, const char *key,
+                                  struct ch_client *server);
 void txn__route_drop(struct txn__route *route); /* gives back a reference */
 /* Remembers a server that another one has named. Empty: none. */
 void txn__route_set(struct txn__leaders *leaders, struct txn__goal goal, struct base_bytes target);
@@ -80,6 +85,17 @@ void txn__route_wrong(struct txn__leaders *leaders, const struct txn__route *wro
 struct ch_client *txn__server_at(struct txn__leaders *leaders, struct base_bytes target);
 /* The names that the client was given, and the zone of its target. */
 struct ch_naming *txn__naming_of(const struct txn__leaders *leaders, const char **zone);
+
+/* ---- followers.c ---- */
+/* Takes what the route's server has said in an answer. */
+void txn__followers_learn(struct txn_client *client, struct txn__route *route,
+                          const Strata__Txlayer__V1__Readers *readers);
+/* The follower that gets the next read, or NULL. Borrowed until the next wait. */
+struct txn__route *txn__follower_choose(struct txn__followers *followers, bool is_long,
+                                        ch_time now);
+void txn__follower_failed(struct txn__followers *followers, const struct txn__route *route,
+                          ch_time now);
+void txn__followers_free(struct txn__followers *followers);
 
 /* ---- client.c ---- */
 struct txn_client {
@@ -122,6 +138,7 @@ struct txn__tries {
     int redirects, timeouts;
     bool unknown;              /* a try may have taken effect */
     bool once;                 /* no try follows such a one */
+    bool is_long;              /* a read that leaves a busy leader before the others */
     bool moved;                /* the caller must choose the shards again */
     struct txn__route *route;  /* during a try */
     struct base_status status; /* of the last try */

@@ -43,8 +43,10 @@ void txn_client_label(struct txn_client *client, const char *operation)
 
 void txn__route_drop(struct txn__route *route)
 {
-    if (--route->refs == 0)
-        free(route);
+    if (--route->refs)
+        return;
+    txn__followers_free(route->followers);
+    free(route);
 }
 
 static void forget(struct txn__leaders *leaders, struct txn__route *route)
@@ -81,6 +83,19 @@ struct ch_naming *txn__naming_of(const struct txn__leaders *leaders, const char 
     return leaders->naming;
 }
 
+struct txn__route *txn__route_new(struct txn__leaders *leaders, const char *key,
+                                  struct ch_client *server)
+{
+    struct txn__route *route = base_calloc(1, sizeof(*route) + strlen(key) + 1);
+    memcpy(route->key, key, strlen(key) + 1);
+    route->leader = server;
+    route->zone = leaders->zone;
+    route->label = leaders->label;
+    route->refs = 1;
+    txn__combiners_init(route, leaders->env, &leaders->gate);
+    return route;
+}
+
 /* Remembers the route in place of an old one. */
 static struct txn__route *remember(struct txn__leaders *leaders, const char *key,
                                    struct ch_client *leader)
@@ -89,13 +104,7 @@ static struct txn__route *remember(struct txn__leaders *leaders, const char *key
     HASH_FIND_STR(leaders->routes, key, old);
     if (old && old->leader == leader)
         return old;
-    route = base_calloc(1, sizeof(*route) + strlen(key) + 1);
-    memcpy(route->key, key, strlen(key) + 1);
-    route->leader = leader;
-    route->zone = leaders->zone;
-    route->label = leaders->label;
-    route->refs = 1;
-    txn__combiners_init(route, leaders->env, &leaders->gate);
+    route = txn__route_new(leaders, key, leader);
     if (old)
         forget(leaders, old);
     else if (HASH_COUNT(leaders->routes) >= TXN__DATABASES_MAX)

@@ -75,6 +75,7 @@ static size_t share_out(const struct txn__tries *whole, const struct txn_key *ke
             (struct ch_combined){ .op = &share->op.base, .keys = counts[place], .arena = arena };
         txn__tries_init(&share->tries, whole->client, whole->goal.database, share->op.to,
                         TXN__WAY_READ, whole->deadline);
+        share->tries.is_long = counts[place] >= TXN__BULK_KEYS_MIN;
         for (size_t i = 0; i < count; i++)
             if (places[i] == place)
                 add_key(share, &keys[i], &values[i]);
@@ -311,6 +312,7 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
         const txn__map *map = txn__maps_find(client, database);
         request->to = txn__target_at(arena, map, scanner_of(map, scan));
         txn__tries_init(&tries, client, database, request->to, TXN__WAY_READ, deadline);
+        tries.is_long = call.apart;
         reply = txn__tries_combine(&tries, TXN__SCANS, call);
     } while (txn__tries_moved(&tries));
     if (reply)

@@ -1,7 +1,7 @@
 /* tries.c: one operation for one shard. It finds the shard's leader, or for reads the server that
  * answers them in this zone, and sends it one RPC. If that is the wrong server, or the failure may
  * pass, it tries again until its deadline. Repeating is safe: reads change nothing, and commits
- * carry their id. */
+ * carry their id. A read's first try may go to a follower. */
 #include <sys/param.h>
 
 #include "base/backoff.h"
@@ -98,6 +98,8 @@ static CH_WAITS bool judge(struct txn__tries *tries, struct base_status trip,
         redirect(tries, outcome);
         return true;
     }
+    if (outcome && outcome->readers)
+        txn__followers_learn(tries->client, tries->route, outcome->readers);
     if (outcome && outcome->moved)
         learn_map(tries, outcome->map);
     enum base_code code = tries->status.code;
@@ -125,10 +127,28 @@ static const txn__outcome *outcome_in(const ProtobufCMessage *reply)
     return *(txn__outcome *const *)((const uint8_t *)reply + reply->descriptor->fields[0].offset);
 }
 
+/* F3: only a follower's success counts. NULL: the route's own server must answer. */
+static CH_WAITS void *try_follower(struct txn__tries *tries, struct txn__route *follower,
+                                   enum txn__kind kind, struct ch_combined call)
+{
+    struct ch_env *env = tries->client->env;
+    ch_time now = ch_now(env);
+    call.deadline = MIN(tries->is_long ? tries->until : now + TXN__FOLLOWER_TRY_MS * CH_MS,
+                        now + (tries->deadline - now) / 2);
+    follower->refs++;
+    bool answered = base_status_drop(ch_combine(&follower->combiners[kind], &call)) == BASE_OK;
+    const txn__outcome *outcome = answered ? outcome_in(call.result) : NULL;
+    if (!ch_cancelled() && (!outcome || outcome->not_leader || may_pass(outcome->code)))
+        txn__follower_failed(tries->route->followers, follower, ch_now(env));
+    txn__route_drop(follower);
+    return outcome && outcome->code == BASE_OK ? call.result : NULL;
+}
+
 /* Without a method, the operation shares a message of that kind. */
 static CH_WAITS void *deliver(struct txn__tries *tries, const struct ch_method *method,
                               enum txn__kind kind, struct ch_combined call)
 {
+    bool may_follow = kind == TXN__GETS || kind == TXN__SCANS;
     for (bool again = true; again && has_time(tries);) {
         base_status_free(&tries->status);
         tries->status =
@@ -137,6 +157,17 @@ static CH_WAITS void *deliver(struct txn__tries *tries, const struct ch_method *
             if (!may_pass(tries->status.code))
                 break;
             txn__tries_pause(tries);
+            continue;
+        }
+        struct txn__route *follower =
+            may_follow ? txn__follower_choose(tries->route->followers, tries->is_long,
+                                              ch_now(tries->client->env))
+                       : NULL;
+        may_follow = false;
+        if (follower) {
+            call.result = try_follower(tries, follower, kind, call);
+            again = !call.result;
+            txn__route_drop(tries->route);
             continue;
         }
         struct ch_call_options options = { .deadline = tries->until, .no_retry = true };

@@ -1,6 +1,7 @@
 /* apply.c: writes decided commits to the data table in the background: README.md, invariants A1 to
  * A5. One fiber a term, the applier, takes decided batches in order, as many rows a call as fit. It
- * repeats a call until it succeeds, which is safe: the cells and timestamps are the same. */
+ * repeats a call until it succeeds, which is safe: the cells and timestamps are the same.
+ * A follower's applier only retires the batches that the log records as applied (F1). */
 #include <stdlib.h>
 
 #include "chassis/trouble.h"
@@ -103,6 +104,7 @@ static CH_WAITS struct base_status put(struct txn__lead *lead, const struct chun
                                        ch_time deadline)
 {
     struct txn__tables *tables = lead->shard->tables;
+    BASE_ASSERT(!lead->follower);                                   /* F1 */
     BASE_ASSERT(!txn__apply_is_stale(lead));                        /* A5 */
     BASE_ASSERT(lead->delegate || lead->term == lead->shard->term); /* A3 */
     struct base_status status = txn__data_put(tables, chunk->writes, chunk->count, false, deadline);
@@ -257,14 +259,15 @@ static void run_applier(void *arg)
     while (!lead->closed && !ch_cancelled()) {
         if (txn__apply_is_stale(lead))
             skip_stale(lead);
-        if (has_work(lead)) {
+        if (has_work(lead) && !lead->follower) {
             gather(lead);
             apply_chunk(lead, &chunk);
             if (lead->delegate && ch_now(lead->env) - lead->following.since > TELL_AFTER_MS * CH_MS)
                 tell(lead);
             continue;
         }
-        ch_time until = lead->untold ? ch_in(lead->env, TELL_AFTER_MS * CH_MS) : CH_NEVER;
+        int64_t tell_ms = lead->sharing.on ? GATHER_MS : TELL_AFTER_MS; /* for followers' R7 */
+        ch_time until = lead->untold ? ch_in(lead->env, tell_ms * CH_MS) : CH_NEVER;
         if (base_failed(lead->full))
             until = ch_in(lead->env, FULL_MS * CH_MS);
         if (ch_cond_wait(&lead->apply_cond, until) != CH_TIMEOUT)

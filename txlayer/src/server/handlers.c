@@ -43,6 +43,17 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
     return BASE_STATUS_OK;
 }
 
+/* As txn__answer. `first`: of its message. */
+static txn__outcome *answer_read(struct txn__lead *lead, ProtobufCBinaryData database,
+                                 const txn__target *to, bool first, struct base_arena *arena,
+                                 struct base_status status)
+{
+    Strata__Txlayer__V1__Readers *readers = first ? txn__sharing_tell(lead, arena) : NULL;
+    txn__outcome *outcome = txn__answer(lead, database, to, arena, status);
+    outcome->readers = readers;
+    return outcome;
+}
+
 /* ---- scan ---- */
 
 struct scan_call {
@@ -50,6 +61,7 @@ struct scan_call {
     struct ch_call *call;
     const Strata__Txlayer__V1__ScanRequest *request;
     Strata__Txlayer__V1__ScanReply **reply;
+    bool first; /* of its message */
 };
 
 static void run_scan(void *arg)
@@ -66,15 +78,17 @@ static void run_scan(void *arg)
         return;
     ch_time deadline = txn__deadline_of(one->server, one->call);
     struct base_status status = txn__read_scan(lead, request, deadline, arena, answer);
+    txn__sharing_count(lead, answer->count);
     if (!base_failed(status) && request->count_only)
         status = txn__read_count(lead, request, deadline, arena, answer);
-    answer->outcome = txn__answer(lead, request->database, request->to, arena, status);
+    answer->outcome = answer_read(lead, request->database, request->to, one->first, arena, status);
 }
 
 static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const void *message,
                                         void **reply)
 {
-    run_scan(&(struct scan_call){ self, call, message, (Strata__Txlayer__V1__ScanReply **)reply });
+    run_scan(
+        &(struct scan_call){ self, call, message, (Strata__Txlayer__V1__ScanReply **)reply, true });
     return BASE_STATUS_OK;
 }
 
@@ -93,7 +107,8 @@ static CH_WAITS struct base_status scan_many(void *self, struct ch_call *call, c
     answer->n_replies = request->n_scans;
     answer->replies = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__ScanReply *, request->n_scans);
     for (size_t i = 0; i < request->n_scans; i++)
-        scans[i] = (struct scan_call){ server, call, request->scans[i], &answer->replies[i] };
+        scans[i] =
+            (struct scan_call){ server, call, request->scans[i], &answer->replies[i], i == 0 };
     ch_gather_each("txn scans", run_scan, scans, request->n_scans, sizeof(*scans));
     ch_sim_probe(server->env, "txlayer scans shared a message");
     return BASE_STATUS_OK;
@@ -124,8 +139,9 @@ static CH_WAITS void run_gets(struct get_call *all, ch_time deadline, struct bas
         for (const struct txn__get *get = group; get < group + n; get++) {
             if (base_failed(get->status))
                 get->result->n_values = 0;
+            txn__sharing_count(lead, get->read);
             get->result->outcome =
-                txn__answer(lead, get->op->database, get->op->to, arena, get->status);
+                answer_read(lead, get->op->database, get->op->to, get == group, arena, get->status);
         }
     }
 }
@@ -306,6 +322,18 @@ static CH_WAITS struct base_status follow(void *self, struct ch_call *call, cons
     return txn__call_end(lead, arena, &answer->outcome, status);
 }
 
+static CH_WAITS struct base_status invite(void *self, struct ch_call *call, const void *message,
+                                          void **reply)
+{
+    const Strata__Txlayer__V1__InviteRequest *request = message;
+    struct txn__shard *shard = txn__shard_at(self, request->shard);
+    if (!shard || !shard->log)
+        return base_status_make(BASE_UNAVAILABLE, "this server is no member of shard %u",
+                                request->shard);
+    *reply = TXN__MESSAGE(ch_call_arena(call), InviteReply, invite_reply);
+    return txn__sharing_invited(shard, request, *reply);
+}
+
 static CH_WAITS struct base_status list_databases(void *self, struct ch_call *call,
                                                   const void *message, void **reply)
 {
@@ -345,5 +373,6 @@ void txn__handlers_register(struct txn__server *server, struct ch_server *rpc)
     ch_server_handle(rpc, TXN__METHOD(LOCK), lock, server);
     ch_server_handle(rpc, TXN__METHOD(UNLOCK), unlock, server);
     ch_server_handle(rpc, TXN__METHOD(FOLLOW), follow, server);
+    ch_server_handle(rpc, TXN__METHOD(INVITE), invite, server);
     ch_server_handle(rpc, TXN__METHOD(LIST_DATABASES), list_databases, server);
 }

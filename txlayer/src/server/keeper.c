@@ -1,5 +1,5 @@
-/* keeper.c: one fiber a shard. It serves the shard while this member leads the shard's group, or is
- * its zone's delegate.
+/* keeper.c: one fiber a shard. It serves the shard while this member leads the shard's group, is
+ * its zone's delegate, or is invited to serve reads as a follower.
  *
  * The members share the shards. A leader stays in its zone, unless most commits come from another
  * one. Of the n members there that are heard, the one at place i in the order of their names
@@ -110,6 +110,11 @@ uint64_t txn__shard_successor(void *self)
     return near ? near : preferred(shard, NULL);
 }
 
+static bool is_invited(const struct txn__shard *shard)
+{
+    return ch_now(shard->env) < shard->invited_until;
+}
+
 static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead *lead)
 {
     int looks = 0;
@@ -117,6 +122,8 @@ static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead 
         enum ch_outcome outcome = ch_cond_wait(&lead->over, ch_in(lead->env, LOOK_S * CH_S));
         if (outcome == CH_CANCELLED)
             txn__lead_close(lead, base_status_make(BASE_UNAVAILABLE, "the server is stopping"));
+        if (lead->follower && !is_invited(shard))
+            txn__lead_close(lead, base_status_make(BASE_UNAVAILABLE, "its invitation has ended"));
         if (outcome != CH_TIMEOUT || lead->delegate)
             continue;
         txn__lead_check_clock(lead);
@@ -133,10 +140,12 @@ static CH_WAITS void lead_until_over(struct txn__shard *shard, struct txn__lead 
     }
 }
 
-/* A new leader takes into memory what the log has decided before. */
+/* A new leader takes into memory what the log has decided before. A follower judges no commit, so
+ * it needs only what the table lacks. */
 static CH_WAITS struct base_status take_batches(struct txn__lead *lead)
 {
-    struct txn__batch *batch = TAILQ_FIRST(&lead->shard->batches);
+    struct txn__batch *batch =
+        lead->follower ? lead->shard->unwritten : TAILQ_FIRST(&lead->shard->batches);
     for (; batch && !lead->closed; batch = TAILQ_NEXT(batch, link))
         BASE_TRY(txn__lead_take(lead, batch));
     lead->taken = lead->shard->whole;
@@ -145,6 +154,8 @@ static CH_WAITS struct base_status take_batches(struct txn__lead *lead)
 
 static struct base_status start_fibers(struct txn__lead *lead)
 {
+    if (lead->follower)
+        return txn__apply_start(lead);
     if (lead->delegate) {
         BASE_TRY(txn__copy_start(lead));
     } else {
@@ -154,6 +165,7 @@ static struct base_status start_fibers(struct txn__lead *lead)
         BASE_TRY(txn__zones_start(lead));
     }
     BASE_TRY(txn__apply_start(lead));
+    BASE_TRY(txn__sharing_start(lead));
     return txn__horizons_start(lead);
 }
 
@@ -161,8 +173,9 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
 {
     struct txn__lead *lead = txn__lead_new(shard);
     shard->lead = lead;
-    ch_event(shard->env, CH_LOG_INFO, "this member now %s %s",
-             lead->delegate ? "is its zone's delegate for" : "leads", shard->name);
+    if (!lead->follower)
+        ch_event(shard->env, CH_LOG_INFO, "this member now %s %s",
+                 lead->delegate ? "is its zone's delegate for" : "leads", shard->name);
     struct base_status status = take_batches(lead);
     lead->ready = true;
     ch_cond_broadcast(&shard->turn);
@@ -170,7 +183,10 @@ static CH_WAITS void serve_term(struct txn__shard *shard)
         status = start_fibers(lead);
     if (base_failed(status))
         txn__lead_close(lead, status);
-    ch_info(lead->env, "%s %s in term %llu", lead->delegate ? "serving this zone for" : "leading",
+    ch_info(lead->env, "%s %s in term %llu",
+            lead->follower   ? "serving reads of"
+            : lead->delegate ? "serving this zone for"
+                             : "leading",
             shard->name, (unsigned long long)lead->term);
     shard->metrics->leading->value += !lead->delegate;
     lead_until_over(shard, lead);
@@ -213,7 +229,7 @@ static void keep_shard(void *arg)
         if (!declines)
             ch_trouble_over(shard->env, what);
         if (txn__shard_outdated(shard) || txn__is_replaced(shard) ||
-            (!shard->term && !txn__shard_serves(shard)))
+            (!shard->term && !txn__shard_serves(shard) && !is_invited(shard)))
             (void)!ch_cond_wait(&shard->turn, CH_NEVER);
         else if (shard->term && !TAILQ_EMPTY(&shard->arrivals)) /* decided before */
             (void)!ch_cond_wait(&shard->taken, CH_NEVER);

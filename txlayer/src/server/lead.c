@@ -51,6 +51,8 @@ void txn__metrics_init(struct ch_env *env, struct txn__metrics *metrics)
                                  "Requests to the shard that is a database's timestamp oracle");
     metrics->maps = ch_counter(env, "strata_txlayer_map_changes_total", "",
                                "Changes to the assignment of entity groups to shards");
+    metrics->follower_reads = ch_counter(env, "strata_txlayer_follower_reads_total", "",
+                                         "Gets and scans that followers served for a busy leader");
     metrics->log_ns = ch_histogram(env, "strata_txlayer_log_ns", "", "time to commit a log entry");
     metrics->lock_wait_ns = ch_histogram(env, "strata_txlayer_lock_wait_ns", "",
                                          "time waited for another transaction's lock");
@@ -66,7 +68,10 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     lead->shard = shard;
     shard->users++;
     uint64_t seed = ch_random(lead->env);
-    lead->conflict = txn__conflict_new(shard->config->conflict_bytes, shard->forgotten_timestamp);
+    lead->follower = !shard->term && !txn__shard_serves(shard);
+    lead->conflict =
+        txn__conflict_new(shard->config->conflict_bytes,
+                          lead->follower ? shard->written_timestamp : shard->forgotten_timestamp);
     lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(TXN__GAP_BYTES_MAX);
     lead->bulk = txn__bulk_limits(lead->env);
@@ -156,7 +161,8 @@ static CH_WAITS void take_transaction(struct txn__lead *lead, const struct txn__
         txn__lead_note_writes(lead, txn, txn->timestamp);
     if (unwritten)
         take_rows(lead, txn, versions);
-    txn__horizons_changed(lead, txn->database, txn->timestamp);
+    if (!lead->follower)
+        txn__horizons_changed(lead, txn->database, txn->timestamp);
     for (size_t w = 0; w < txn->write_count && !puts; w++)
         puts = !txn->writes[w].is_delete;
     if (puts && lead->records_changes)

@@ -3,7 +3,8 @@
  *
  * The group's leader serves its own zone and decides all commits. In each other zone a *delegate*
  * serves: it writes the zone's data table and answers reads, and asks the leader how far the shard
- * is decided.
+ * is decided. While either is busy, the zone's *followers* answer reads too. Such a follower is a
+ * delegate that writes nothing to the table.
  *
  * The keeper (keeper.c) makes a lead when this member is one of these, offers it to handlers, and
  * ends it with the term. Handlers hold a reference while they use the lead, and check `closed`
@@ -29,6 +30,7 @@
 #include "memory/gaps.h"
 #include "memory/locks.h"
 #include "memory/oracle.h"
+#include "memory/shares.h"
 #include "shard.h"
 
 enum {
@@ -43,7 +45,7 @@ enum {
     TXN__LOCK_BYTES_MAX = 32 << 20,
     TXN__LOOK_ROWS = 256,   /* rows between two checks of how long the fiber has run */
     TXN__CONFIRM_MS = 1000, /* to find out whether this member still leads */
-    TXN__FRESH_MS = 5000,   /* a delegate may write for so long after it has asked the leader */
+    TXN__FRESH_MS = 5000,   /* a delegate may write, and a follower read, so long after it asked */
     TXN__RETRY_MS_MIN = 2,
     TXN__RETRY_MS_MAX = 500,
     TXN__PAGE_BYTES = 1 << 20, /* of a scan's page */
@@ -122,6 +124,19 @@ struct txn__following {
     uint64_t decided;          /* all up to this timestamp is decided, and taken here */
 };
 
+/* The followers of a leader or delegate (sharing.c). */
+struct txn__sharing {
+    struct txn__shares shares;
+    struct txn__invitee {
+        struct txn__lead *lead;
+        char target[TXN__TARGET_MAX];
+        uint64_t read_work; /* as it last told */
+        bool serves;
+    } invitees[TXN__FOLLOWERS_MAX]; /* in the order of shares.followers */
+    bool on;                        /* some are wanted */
+    struct ch_cond busy;            /* a read has found the thread busy */
+};
+
 /* A place among a batch's writes. */
 struct txn__place {
     size_t txn, write; /* the transaction, and the write in it */
@@ -131,8 +146,10 @@ struct txn__place {
 struct txn__lead {
     struct ch_env *env;
     struct txn__shard *shard;
-    uint64_t term; /* 0: a delegate's */
-    bool delegate;
+    uint64_t term;           /* 0: a delegate's */
+    bool delegate, follower; /* a follower counts as a delegate too */
+    ch_time fresh_until;     /* a follower reads no longer (F2) */
+    struct txn__sharing sharing;
     struct txn__following following;
     size_t refs;
     bool ready, closed;     /* ready: it has taken all that was decided before */
@@ -383,6 +400,21 @@ struct txn__get {
 };
 void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, ch_time deadline,
                    struct base_arena *arena) CH_WAITS;
+
+/* ---- sharing.c ---- */
+struct base_status txn__sharing_start(struct txn__lead *lead) BASE_MUST_CHECK;
+struct base_status txn__sharing_invited(
+    struct txn__shard *shard, const Strata__Txlayer__V1__InviteRequest *request,
+    Strata__Txlayer__V1__InviteReply *reply) CH_WAITS BASE_MUST_CHECK;
+/* Counts a client's get or scan. */
+void txn__sharing_count(struct txn__lead *lead, size_t rows);
+/* What the first answer of a message says about followers, or NULL. */
+Strata__Txlayer__V1__Readers *txn__sharing_tell(struct txn__lead *lead, struct base_arena *arena);
+/* Whether reads at other members may wait for this leader's log. */
+static inline bool txn__others_read(const struct txn__lead *lead)
+{
+    return lead->shard->zones.count > 1 || lead->sharing.on;
+}
 
 /* ---- lock.c ---- */
 struct base_status txn__lock(struct txn__lead *lead,

@@ -128,7 +128,7 @@ void txn__log_taken(struct txn__lead *lead, uint64_t index)
             BASE_ASSERT(txn__ids_find(lead->shard->ids, op->txn.id, &op->timestamp));
         txn__op_finish(op, op->timestamp, BASE_STATUS_OK);
     }
-    if (flight->decides && lead->shard->zones.count > 1) /* reads of delegates may wait for it */
+    if (flight->decides && txn__others_read(lead))
         con_log_spread(lead->shard->log);
     txn__ids_trim(lead->flying, flight->number);
     txn__flight_end(lead, flight);

@@ -313,6 +313,7 @@ static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
         Strata__Txlayer__V1__KeptShard *kept =
             CH_MESSAGE(arena, Strata__Txlayer__V1__KeptShard, strata__txlayer__v1__kept_shard);
         con_log_look(server->shards[i]->log, &view);
+        kept->reads = server->shards[i]->reads_a_second;
         kept->shard = i;
         zones_tell(server->shards[i], arena, kept);
         if (leader_of(&view))

@@ -52,6 +52,8 @@ static const struct ch_config_key keys[] = {
     { "spread-every", CH_CONFIG_DURATION, offsetof(struct txn__config, spread_every), "10s",
       "period over which the rate for --spread-commits is measured", 100 * CH_MS, 600 * CH_S,
       true },
+    { "follower-reads", CH_CONFIG_BOOL, offsetof(struct txn__config, follower_reads), "true",
+      "let a shard's followers serve reads while its leader is busy", 0, 0, true },
     CH_CONFIG(txn__config, witness, "witness", CH_CONFIG_BOOL, "false",
               "only vote and keep logs, in a zone without data"),
     CH_CONFIG(txn__config, alone, "alone", CH_CONFIG_BOOL, "false",

@@ -59,12 +59,22 @@ uint64_t txn__zones_since(const struct txn__shard *shard)
     return since == UINT64_MAX ? 0 : since;
 }
 
-/* Whether this member can read at the timestamp. */
+/* Whether this member serves its zone, and can read at the timestamp. */
 static bool reads(struct txn__shard *shard, uint64_t timestamp)
 {
     const struct txn__lead *lead = shard->lead;
     const struct txn__zone *zone = txn__shard_zone(shard);
-    return lead && lead->ready && !lead->closed && (zone ? has(zone, timestamp) : leads(lead));
+    return lead && lead->ready && !lead->closed && !lead->follower &&
+           (zone ? has(zone, timestamp) : leads(lead));
+}
+
+static bool reads_as_follower(struct txn__shard *shard, uint64_t timestamp)
+{
+    const struct txn__lead *lead = shard->lead;
+    if (!lead || !lead->follower || lead->closed || ch_now(shard->env) >= lead->fresh_until)
+        return false; /* F2 */
+    const struct txn__zone *zone = txn__shard_zone(shard);
+    return zone && has(zone, timestamp) && !ch_condition(shard->env).degraded;
 }
 
 /* Who can, when this member cannot: the one that serves this zone, the leader, or another zone's.
@@ -85,7 +95,7 @@ static const char *reader_of(struct txn__shard *shard, uint64_t timestamp)
 static bool defers(struct txn__shard *shard, uint64_t timestamp)
 {
     char name[TXN__ZONE_NAME_MAX];
-    if (!shard->lead || !shard->lead->delegate)
+    if (!shard->lead || !shard->lead->delegate || shard->lead->follower)
         return false;
     txn__zone_of(txn__shard_leader(shard), name);
     if (strcmp(name, shard->zone) != 0 && !ch_condition(shard->env).degraded)
@@ -157,7 +167,7 @@ struct txn__lead *txn__reader_for(struct txn__server *server, ProtobufCBinaryDat
         *outcome = not_leader(arena, shard, txn__shard_leader(shard));
         return NULL;
     }
-    if (reads(shard, timestamp))
+    if (reads(shard, timestamp) || reads_as_follower(shard, timestamp))
         return referred(shard);
     *outcome = not_leader(arena, shard, reader_of(shard, timestamp));
     (*outcome)->older = reads(shard, 0);

@@ -163,9 +163,9 @@ static void take_zones(struct txn__shard *shard, struct txn__zones *zones)
     zone = txn__shard_zone(shard);
     if (shard->lead && zone && zone->missed != missed) /* its reads would lack what A5 skips */
         txn__lead_close(shard->lead, base_status_make(BASE_UNAVAILABLE, "the zone has to copy"));
-    if (shard->lead && !txn__shard_serves(shard))
+    if (shard->lead && shard->lead->follower == txn__shard_serves(shard))
         txn__lead_close(shard->lead,
-                        base_status_make(BASE_UNAVAILABLE, "another member serves the zone"));
+                        base_status_make(BASE_UNAVAILABLE, "the zone's delegate has changed"));
     while (!shard->lead && zone && shard->unwritten && shard->unwritten->last <= zone->written)
         txn__shard_batch_written(shard);
     ch_cond_broadcast(&shard->turn);
@@ -360,9 +360,12 @@ static void run_upkeep(void *arg)
     CH_FIBER_ENTRY();
     struct txn__shard *shard = arg;
     struct con_log_view view;
+    uint64_t reads = shard->reads;
     int alone = 0;
     while (ch_sleep_until(shard->env, ch_in(shard->env, LOOK_S * CH_S)) != CH_CANCELLED) {
         ch_time now = ch_now(shard->env);
+        shard->reads_a_second = (shard->reads - reads) / LOOK_S;
+        reads = shard->reads;
         /* Only a leader's oracle moves. No timestamp given so far is above the limit. */
         bool leads = shard->lead && !shard->lead->delegate;
         txn__ages_note(&shard->ages, now, leads ? shard->lead->oracle.last : shard->limit);

@@ -45,7 +45,7 @@ struct txn__config {
     int64_t spread_commits; /* a second, beyond which a database is spread; 0: none is */
     ch_time spread_every;
     int64_t count_rows; /* that a count scans before the table counts on */
-    bool sweep_off;
+    bool sweep_off, follower_reads;
     bool witness; /* its members only vote and keep the log */
     bool alone;   /* its job has no other task, and never gets one */
 };
@@ -60,7 +60,7 @@ struct txn__holds {
 struct txn__metrics {
     struct ch_counter *commits, *aborts, *entries, *log_bytes, *applied_rows, *memory_hits,
         *table_reads, *repeats, *pruned, *gap_skips, *cached_scans, *prepares, *resolved, *stamps,
-        *maps;
+        *maps, *follower_reads;
     struct ch_histogram *log_ns, *batch_txns, *lock_wait_ns;
     struct ch_gauge *leading;
 };
@@ -133,7 +133,10 @@ struct txn__shard {
 
     uint64_t term; /* in which this member leads its group; 0: it does not */
     struct txn__lead *lead;
-    struct ch_cond turn; /* one of these two has changed */
+    struct ch_cond turn;   /* one of these two has changed */
+    ch_time invited_until; /* so long, this follower is wanted for reads */
+
+    uint64_t reads, rows_read, reads_a_second; /* by clients, at this member */
 
     uint64_t copied_rows, copied_bytes; /* by this delegate, of the copy that is under way */
 };

@@ -16,7 +16,6 @@
 #include "chassis/context.h"
 
 enum { CROWDED_RETRY_MS = 10 };
-enum { BULK_KEYS_MIN = 256 }; /* a get of so many keys is taken for a part of a long walk */
 enum { LARGE_KEYS_MIN = 16, LARGE_BYTES_MIN = 256 << 10, LARGE_EVICTS_ONE_IN = 32 };
 
 /* A key that memory does not know. */
@@ -47,7 +46,7 @@ static size_t budget_of(const struct txn__get *get)
 static bool is_bulk(const struct txn__get *get)
 {
     const struct ch_context *context = ch_context_current();
-    return get->bulk || get->op->n_keys >= BULK_KEYS_MIN ||
+    return get->bulk || get->op->n_keys >= TXN__BULK_KEYS_MIN ||
            (get->op->timestamp && context && context->background.on);
 }
 

@@ -211,7 +211,7 @@ void txn__claims_decide(struct txn__lead *lead, struct base_bytes database,
         return; /* it cannot be right; the resolver finds the decision */
     claim->state = TXN__CLAIM_DECIDED;
     claim->decision = decided->timestamp;
-    if (claim->awaited || lead->shard->zones.count > 1) /* a delegate's reads may wait for it */
+    if (claim->awaited || txn__others_read(lead))
         lead->decided_due = 0;
     else if (TAILQ_EMPTY(&lead->decided))
         lead->decided_due = ch_in(lead->env, DECISION_MS * CH_MS);

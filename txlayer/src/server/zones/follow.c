@@ -40,6 +40,7 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes
     request.member = ch_data_str(shard->self);
     request.written = txn__shard_written(shard);
     request.behind = behind(shard); /* for leaders up to version 1.1.0 */
+    request.taken = lead->taken;
     request.copied = copied != NULL;
     request.missed = copied ? *copied : 0;
     struct base_status status =
@@ -59,7 +60,9 @@ static CH_WAITS struct base_status wait_news(struct txn__lead *lead, ch_time dea
                                              const char *what)
 {
     return ch_outcome_status(
-        CH_TRACE_WAIT("the leader in another zone", ch_cond_wait(&lead->changed, deadline)), what);
+        CH_TRACE_WAIT(lead->follower ? "the shard's leader" : "the leader in another zone",
+                      ch_cond_wait(&lead->changed, deadline)),
+        what);
 }
 
 static CH_WAITS struct base_status wait_taken(struct txn__lead *lead, uint64_t index,
@@ -119,8 +122,9 @@ struct base_status txn__follow_at(struct txn__lead *lead, struct txn__following 
         following->decided = lead->shard->closed;
     if (timestamp <= following->decided)
         return BASE_STATUS_OK;
-    /* For the past, one question is enough for many reads. */
-    if (timestamp + PAST_MS * 1000 < txn__lead_now(lead))
+    /* For the past, one question is enough for many reads. A follower always tries that first,
+     * because a question for each read would not relieve the leader. */
+    if (lead->follower || timestamp + PAST_MS * 1000 < txn__lead_now(lead))
         BASE_TRY(txn__follow_now(lead, following, deadline, &now));
     if (timestamp <= following->decided)
         return BASE_STATUS_OK;

@@ -182,6 +182,7 @@ struct base_status txn__zones_follow(struct txn__lead *lead,
                                     : txn__read_now(lead, deadline, &reply->timestamp));
     take_report(lead, request);
     reply->index = lead->taken;
-    con_log_spread(lead->shard->log);
+    if (request->taken < reply->index)
+        con_log_spread(lead->shard->log);
     return BASE_STATUS_OK;
 }

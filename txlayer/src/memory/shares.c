@@ -1,0 +1,65 @@
+/* shares.c: see shares.h. */
+#include "shares.h"
+
+#include <sys/param.h>
+
+static const float READS_MIN = 100;
+static const float LOG_BYTES_PER_READ = 2048; /* cost a follower about as much as a read */
+static const float ROOM = 0.1f;               /* by which a follower must be less full, to begin */
+static const float ALONE_LOAD = 0.45f;        /* of all readers together, which one can bear */
+/* The loads are up to a second old, so greater steps would overshoot. */
+static const float GAIN = 0.15f;
+/* Clients learn the shares from the leader's answers, so it keeps some reads. */
+static const float SHARED_MAX = 0.95f;
+enum { QUIET_STEPS = 5 };
+
+bool txn__shares_are_worthwhile(float reads, float log_bytes)
+{
+    return reads >= READS_MIN && reads * LOG_BYTES_PER_READ >= log_bytes;
+}
+
+static float shared(const struct txn__shares *shares)
+{
+    float sum = 0;
+    for (size_t i = 0; i < shares->count; i++)
+        sum += shares->followers[i].share;
+    return sum;
+}
+
+static struct txn__reader_load all_readers(const struct txn__shares *shares,
+                                           struct txn__reader_load sum)
+{
+    for (size_t i = 0; i < shares->count; i++) {
+        const struct txn__follower *follower = &shares->followers[i];
+        if (follower->able && follower->seen.reads > 0) {
+            sum.load += follower->seen.load;
+            sum.reads += follower->seen.reads;
+        }
+    }
+    return sum;
+}
+
+bool txn__shares_step(struct txn__shares *shares, struct txn__reader_load own, float log_bytes)
+{
+    struct txn__reader_load all = all_readers(shares, own);
+    bool needed = all.load >= ALONE_LOAD && txn__shares_are_worthwhile(all.reads, log_bytes);
+    bool busy = own.load >= TXN__SHARING_LOAD || shared(shares) > 0, any = false;
+    shares->quiet = needed ? 0 : shares->quiet + 1;
+    for (size_t i = 0; i < shares->count; i++) {
+        struct txn__follower *follower = &shares->followers[i];
+        float room = own.load - follower->seen.load;
+        /* A follower begins without a share, because the long reads may be relief enough. */
+        if (follower->wanted && busy && needed)
+            follower->share = MAX(0, follower->share + GAIN * room / all.load);
+        bool in_use = follower->wanted && (follower->seen.reads > 0 || room > 0);
+        follower->wanted = follower->able && shares->quiet < QUIET_STEPS &&
+                           (in_use || (busy && needed && room >= ROOM));
+        if (!follower->wanted)
+            follower->share = 0;
+        any |= follower->wanted;
+    }
+    float sum = shared(shares);
+    for (size_t i = 0; sum > SHARED_MAX && i < shares->count; i++)
+        shares->followers[i].share *= SHARED_MAX / sum;
+    return any;
+}
