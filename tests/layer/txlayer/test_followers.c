@@ -166,6 +166,33 @@ Test(followers, one_that_is_cut_off_fails_no_read_and_is_dropped)
     run_noted(cut_off, 1, NULL);
 }
 
+static void keep_asking(void *arg)
+{
+    CH_FIBER_ENTRY();
+    for (const bool *over = arg; !*over;)
+        present();
+}
+
+static void late_answers(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_gather gather;
+    bool over = false;
+    saturate();
+    ch_sim_net_slow(world->sim, world->servers[leader].host, world->servers[(leader + 1) % 3].host,
+                    40 * CH_MS);
+    ch_gather_init(&gather, "asking");
+    ch_gather_add(&gather, keep_asking, &over);
+    cr_assert_gt(read_for(8 * CH_S), 100U);
+    over = true;
+    ch_gather_wait(&gather);
+}
+
+Test(followers, a_read_shares_no_question_that_left_before_it_arrived)
+{
+    run_noted(late_answers, 1, NULL);
+}
+
 static void slow_disk(void *arg)
 {
     CH_FIBER_ENTRY();
