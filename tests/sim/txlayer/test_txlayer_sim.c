@@ -132,8 +132,8 @@ Test(txlayer_sim, everything_at_once)
 
 Test(txlayer_sim, zones_that_come_and_go)
 {
-    /* Three zones with one or two txservers each, and clients in two of them. In every other world the third
-     * zone is a witness. Reads and writes in all zones fit one order, whatever is cut, paused or
-     * burns down. */
+    /* Three zones with one or two txservers each, and clients in two of them. In every other world
+     * the third zone is a witness. Reads and writes in all zones fit one order, whatever is cut,
+     * paused or burns down. */
     run_seeds(500000, SEEDS / 2, 3, NEMESIS_CRASH | NEMESIS_CUT_PEERS | NEMESIS_PAUSE);
 }
