@@ -24,6 +24,14 @@ function withHosts(script) {
   return execFileSync('bash', ['-c', `. "$0"; ${script}`, file], { encoding: 'utf8', stdio: 'pipe' });
 }
 
+// A side of a comparison, from the argument [NAME=]DIR.
+function parseBuild(word) {
+  const [, name, dir] = /^(?:([^=/]+)=)?(.*)$/s.exec(word);
+  const programs = [path.resolve(dir, 'bin'), path.resolve(dir)].find(place => fs.existsSync(`${place}/strata`));
+  if (!programs) throw new Error(`${dir} has no program strata`);
+  return { name: name ?? dir, programs };
+}
+
 class Cluster {
   constructor({ programs, secured, machines, secondQueryserver, dir = makeDirectory() }) {
     Object.assign(this, { programs, secured, machines, dir, keys: {} });
@@ -91,13 +99,19 @@ class Cluster {
       if (!names) throw new Error('three secured machines need network namespaces, which are not permitted here');
       [this.namespace, this.network] = names.split(' ');
     }
-    const flags = host => ['--advertise', `${this.network}.${host}`, '--no-limits'];
-    this.strata('cell', 'init', ...flags(1), ...ports);
-    for (const host of this.hosts.slice(1)) {
-      const [, address, token] = /machine join (\S+) (\S+)/.exec(this.strata('machine', 'token'));
-      this.on(host, 'machine', 'join', address, token, '--machine', `m${host}`, ...flags(host));
-    }
+    this.strata('cell', 'init', ...this.machineFlags(1), ...ports);
+    for (const host of this.hosts.slice(1)) this.on(host, ...this.joinArguments(host, this.strata('machine', 'token')));
     if (this.machines > 1) await retry(() => this.checkReplicated());
+  }
+
+  machineFlags(host) {
+    return ['--advertise', `${this.network}.${host}`, '--no-limits'];
+  }
+
+  // The invitation is what `strata machine token` has printed.
+  joinArguments(host, invitation) {
+    const [, address, token] = /machine join (\S+) (\S+)/.exec(invitation);
+    return ['machine', 'join', address, token, '--machine', `m${host}`, ...this.machineFlags(host)];
   }
 
   // Before this holds, a secured cluster would do less work than a plain one.
@@ -179,4 +193,4 @@ class Cluster {
   }
 }
 
-module.exports = { Cluster };
+module.exports = { Cluster, parseBuild };

@@ -1,8 +1,8 @@
 // options.js: the command line of ./run.
 'use strict';
 const fs = require('fs');
-const path = require('path');
 const { parseArgs } = require('util');
+const { parseBuild } = require('./cluster');
 
 const USAGE = `usage: bench/calls/run [NAME=]DIR... [FLAGS]
 DIR is a build directory, or a directory of programs. Ratios compare with the first.
@@ -112,13 +112,6 @@ const FORMS = {
   ...Object.fromEntries(Object.keys(STEADY_NUMBERS).map(name => [name, COUNT])),
   phases: `long|writes|${list(STEADY_LISTS.phases.split(','))}`, updates: list([COUNT]), tasks: list([`${COUNT}00`]),
 };
-
-function parseBuild(word) {
-  const [, name, dir] = /^(?:([^=/]+)=)?(.*)$/s.exec(word);
-  const programs = [path.resolve(dir, 'bin'), path.resolve(dir)].find(place => fs.existsSync(`${place}/strata`));
-  if (!programs) throw new Error(`${dir} has no program strata`);
-  return { name: name ?? dir, programs };
-}
 
 function parseSteady(options) {
   for (const name of Object.keys(STEADY_NUMBERS)) options[name] = Number(options[name]);
