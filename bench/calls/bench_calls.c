@@ -177,7 +177,10 @@ static void call_ended(void *arg, struct call *call)
 /* Starts calls, and waits for the last. Returns the seconds that it took. */
 static double phase(struct load *load, struct extent extent)
 {
-    struct pollfd sockets[CONNECTIONS_MAX];
+    struct pollfd sockets[CONNECTIONS_MAX * CONNECTION_SOCKETS];
+    nfds_t socket_count = (nfds_t)load->client_count * CONNECTION_SOCKETS;
+    for (nfds_t i = 0; i < socket_count; i++)
+        sockets[i] = (struct pollfd){ .fd = -1 };
     load->extent = extent;
     load->begin_s = load->progress_s = bench_now_s();
     load->started = load->done = load->retried = load->aborted = load->gave_up = 0;
@@ -187,13 +190,13 @@ static double phase(struct load *load, struct extent extent)
     while (!terminated) {
         double sent_s = bench_now_s();
         for (long i = 0; i < load->client_count; i++)
-            load->transport->send(load->clients[i].connection, &sockets[i]);
+            load->transport->send(load->clients[i].connection, &sockets[i * CONNECTION_SOCKETS]);
         if (!load->open && !goes_on(load))
             break;
-        if (poll(sockets, (nfds_t)load->client_count, poll_ms(load, sent_s)) > 0) {
-            for (long i = 0; i < load->client_count; i++)
+        if (poll(sockets, socket_count, poll_ms(load, sent_s)) > 0) {
+            for (nfds_t i = 0; i < socket_count; i++)
                 if (sockets[i].revents & ~POLLOUT)
-                    load->transport->receive(load->clients[i].connection);
+                    load->transport->receive(load->clients[i / CONNECTION_SOCKETS].connection);
         } else if (!load->flood && bench_now_s() > load->progress_s + 2 * CALL_TIMEOUT_S) {
             bench_must(base_status_make(BASE_DEADLINE_EXCEEDED, "the server does not answer"));
         }

@@ -13,6 +13,16 @@
 enum { HEADERS_MAX = 10, WINDOW_BYTES = 1 << 30, READ_BYTES = 64 << 10, UNSENT_BYTES = 256 << 10 };
 enum { PATH_HEADER = 2 };
 
+/* One TCP connection. There is none while `session` is NULL. */
+struct link {
+    struct connection *owner;
+    nghttp2_session *session;
+    int fd;
+    SSL *tls;
+    struct base_buf unsent;
+    bool socket_full;
+};
+
 struct connection {
     const struct connection_options *options;
     struct base_arena arena;
@@ -21,18 +31,15 @@ struct connection {
     size_t header_count;
     struct call *calls;
     SSL_CTX *tls_context;
-    /* The rest belongs to one TCP connection. There is none while `session` is NULL. */
-    nghttp2_session *session;
-    int fd;
-    SSL *tls;
-    struct base_buf unsent;
-    bool socket_full;
+    struct link links[CONNECTION_SOCKETS];
 };
 
-static void call_end(struct connection *self, struct call *call)
+static void call_end(struct link *self, struct call *call)
 {
-    call->open = false;
-    self->options->ended(self->options->arg, call);
+    const struct connection_options *options = self->owner->options;
+    call->open = call->was_refused = false;
+    call->link = NULL;
+    options->ended(options->arg, call);
 }
 
 /* ---- libnghttp2's callbacks ---- */
@@ -75,6 +82,12 @@ static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, vo
     struct call *call = nghttp2_session_get_stream_user_data(session, stream);
     if (!call)
         return 0;
+    /* libnghttp2 gives this code also to the streams above a GOAWAY's last stream. */
+    if (error == NGHTTP2_REFUSED_STREAM && !call->was_refused) {
+        call->was_refused = true;
+        call->link = NULL;
+        return 0;
+    }
     if (error != NGHTTP2_NO_ERROR && !*call->message)
         snprintf(call->message, sizeof(call->message), "%s", nghttp2_http2_strerror(error));
     call_end(self, call);
@@ -83,7 +96,7 @@ static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, vo
 
 /* ---- the socket ---- */
 
-static void session_open(struct connection *self)
+static void session_open(struct link *self)
 {
     nghttp2_session_callbacks *callbacks;
     BASE_ASSERT(nghttp2_session_callbacks_new(&callbacks) == 0);
@@ -98,33 +111,35 @@ static void session_open(struct connection *self)
 }
 
 /* The first write reports a refused connection, and starts the TLS handshake. */
-static void socket_open(struct connection *self)
+static void socket_open(struct link *self)
 {
+    struct connection *owner = self->owner;
     int on = 1;
     self->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     if (self->fd < 0 || setsockopt(self->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
         setsockopt(self->fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on)) < 0 ||
-        bind(self->fd, (struct sockaddr *)&self->source, sizeof(self->source)) < 0 ||
-        (connect(self->fd, (struct sockaddr *)&self->target, sizeof(self->target)) < 0 &&
+        bind(self->fd, (struct sockaddr *)&owner->source, sizeof(owner->source)) < 0 ||
+        (connect(self->fd, (struct sockaddr *)&owner->target, sizeof(owner->target)) < 0 &&
          errno != EINPROGRESS))
-        bench_must(base_status_errno(errno, self->options->target));
-    if (!self->tls_context)
+        bench_must(base_status_errno(errno, owner->options->target));
+    if (!owner->tls_context)
         return;
-    self->tls = SSL_new(self->tls_context);
+    self->tls = SSL_new(owner->tls_context);
     BASE_ASSERT(self->tls && SSL_set_fd(self->tls, self->fd));
     SSL_set_connect_state(self->tls);
 }
 
-static void disconnect(struct connection *self, const char *why)
+static void disconnect(struct link *self, const char *why)
 {
+    struct connection *owner = self->owner;
     nghttp2_session_del(self->session);
     SSL_free(self->tls);
     close(self->fd);
     self->session = NULL;
     self->tls = NULL;
     base_buf_clear(&self->unsent);
-    for (struct call *call = self->calls; call < self->calls + self->options->calls; call++) {
-        if (!call->open)
+    for (struct call *call = owner->calls; call < owner->calls + owner->options->calls; call++) {
+        if (call->link != self)
             continue;
         call->status = BASE_UNAVAILABLE;
         snprintf(call->message, sizeof(call->message), "the connection ended: %s", why);
@@ -133,7 +148,7 @@ static void disconnect(struct connection *self, const char *why)
 }
 
 /* Reads or writes. Returns the bytes moved, or 0 if it would block or has disconnected. */
-static size_t transfer(struct connection *self, bool writes, uint8_t *data, size_t len)
+static size_t transfer(struct link *self, bool writes, uint8_t *data, size_t len)
 {
     ssize_t moved;
     errno = 0;
@@ -153,7 +168,7 @@ static size_t transfer(struct connection *self, bool writes, uint8_t *data, size
     return 0;
 }
 
-static void flush(struct connection *self)
+static void flush(struct link *self)
 {
     struct base_buf *unsent = &self->unsent;
     self->socket_full = false;
@@ -171,41 +186,61 @@ static void flush(struct connection *self)
     }
 }
 
-static void call_start(struct connection *self, struct call *call)
+static void call_start(struct connection *self, struct link *link, struct call *call)
 {
     nghttp2_data_provider body = { .source.ptr = call, .read_callback = request_read };
     base_buf_clear(&call->reply);
     call->status = BASE_UNAVAILABLE;
     call->message[0] = '\0';
     call->open = true;
+    call->link = link;
     call->sent = 0;
     self->headers[PATH_HEADER].value = (uint8_t *)call->method;
     self->headers[PATH_HEADER].valuelen = strlen(call->method);
-    BASE_ASSERT(nghttp2_submit_request(self->session, NULL, self->headers, self->header_count,
+    BASE_ASSERT(nghttp2_submit_request(link->session, NULL, self->headers, self->header_count,
                                        &body, call) > 0);
+}
+
+/* The link for new calls. NULL: all have had a GOAWAY, and still wait for replies. */
+static struct link *link_choose(struct connection *self)
+{
+    struct link *unused = NULL;
+    for (size_t i = 0; i < CONNECTION_SOCKETS; i++) {
+        struct link *link = &self->links[i];
+        if (!link->session)
+            unused = link;
+        else if (nghttp2_session_check_request_allowed(link->session))
+            return link;
+    }
+    if (unused) {
+        unused->owner = self;
+        socket_open(unused);
+        session_open(unused);
+    }
+    return unused;
 }
 
 static void connection_send(void *arg, struct pollfd *wanted)
 {
     struct connection *self = arg;
     const struct connection_options *options = self->options;
-    if (!self->session) {
-        socket_open(self);
-        session_open(self);
+    struct link *link = link_choose(self);
+    for (struct call *call = self->calls; link && call < self->calls + options->calls; call++)
+        if (!call->link && (call->open || options->next(options->arg, call)))
+            call_start(self, link, call);
+    for (size_t i = 0; i < CONNECTION_SOCKETS; i++) {
+        link = &self->links[i];
+        if (link->session)
+            flush(link);
+        if (link->session && !nghttp2_session_want_read(link->session))
+            disconnect(link, "GOAWAY");
+        wanted[i].fd = link->session ? link->fd : -1;
+        wanted[i].events = link->socket_full ? POLLIN | POLLOUT : POLLIN;
     }
-    for (struct call *call = self->calls; call < self->calls + options->calls; call++)
-        if (!call->open && options->next(options->arg, call))
-            call_start(self, call);
-    flush(self);
-    if (self->session && !nghttp2_session_want_read(self->session))
-        disconnect(self, "GOAWAY");
-    wanted->fd = self->session ? self->fd : -1;
-    wanted->events = self->socket_full ? POLLIN | POLLOUT : POLLIN;
 }
 
-static void connection_receive(void *arg)
+static void link_receive(struct link *self)
 {
-    struct connection *self = arg;
     uint8_t data[READ_BYTES];
     do {
         size_t len = transfer(self, false, data, sizeof(data));
@@ -215,6 +250,14 @@ static void connection_receive(void *arg)
         if (used < 0)
             disconnect(self, nghttp2_strerror((int)used));
     } while (self->tls && SSL_has_pending(self->tls)); /* poll cannot see what OpenSSL holds */
+}
+
+static void connection_receive(void *arg)
+{
+    struct connection *self = arg;
+    for (size_t i = 0; i < CONNECTION_SOCKETS; i++)
+        if (self->links[i].session)
+            link_receive(&self->links[i]);
 }
 
 /* ---- setup ---- */
@@ -279,14 +322,16 @@ static void *connection_new(const struct connection_options *options)
 static void connection_free(void *arg)
 {
     struct connection *self = arg;
-    if (self->session)
-        disconnect(self, "the client closed it");
+    for (size_t i = 0; i < CONNECTION_SOCKETS; i++) {
+        if (self->links[i].session)
+            disconnect(&self->links[i], "the client closed it");
+        base_buf_free(&self->links[i].unsent);
+    }
     for (size_t i = 0; i < self->options->calls; i++) {
         base_buf_free(&self->calls[i].request);
         base_buf_free(&self->calls[i].reply);
     }
     SSL_CTX_free(self->tls_context);
-    base_buf_free(&self->unsent);
     base_arena_free(&self->arena);
     free(self);
 }

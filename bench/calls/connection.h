@@ -10,6 +10,7 @@
 enum {
     CALL_PREFIX_BYTES = 5, /* before each message: a flag for compression, and the length */
     CALL_TIMEOUT_S = 60,
+    CONNECTION_SOCKETS = 2, /* After a GOAWAY, one finishes its calls beside its successor. */
 };
 
 /* A connection has a fixed number of these, and uses each again and again. */
@@ -18,7 +19,8 @@ struct call {
     struct base_buf request, reply; /* messages with their prefixes */
     int status;                     /* gRPC's code; UNAVAILABLE if the server sent none */
     char message[200];              /* the status's text */
-    bool open;
+    bool open, was_refused;
+    struct link *link; /* the TCP connection on which it is under way, if any */
     size_t sent;
     /* The rest is the caller's. */
     double begun_s, retry_s; /* the second is 0 unless the call waits to be sent again */
@@ -51,13 +53,14 @@ struct transport {
     void *(*open)(const struct connection_options *options);
     void (*close)(void *connection);
     /* Starts calls in all free places, and writes them at once. Connects first if necessary. Sets
-     * what to poll for. A lost connection ends its calls. */
+     * what to poll for, in up to CONNECTION_SOCKETS places. A lost connection ends its calls. */
     void (*send)(void *connection, struct pollfd *wanted);
     /* Reads what has arrived, and ends the calls that it completes. */
     void (*receive)(void *connection);
 };
 
-/* gRPC on libnghttp2 and OpenSSL. */
+/* gRPC on libnghttp2 and OpenSSL. Like gRPC's own clients, it reconnects at a GOAWAY, and sends a
+ * call once more if the server says that it has not processed it. */
 extern const struct transport TRANSPORT_GRPC;
 void call_set_message(struct call *call, const char *method, struct base_bytes message);
 /* Takes the first message off a reply. False: there is no whole one. */
