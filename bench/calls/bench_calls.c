@@ -8,12 +8,15 @@
  * ended. With --retry it repeats a call that met a conflict or an overload. With --gated it prints
  * an empty line after the warm-up, and waits for a byte of input both then and before it
  * disconnects, so that its parent can take readings. With --cold it has no warm-up. With --rate it
- * starts so many calls a second, and a call's wait for a free place counts as latency. */
+ * starts so many calls a second, and a call's wait for a free place counts as latency. With
+ * --timeline it reports each second (timeline.h) and goes on after failures. SIGTERM then lets its
+ * open calls end. */
 #include <math.h>
 #include <signal.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "timeline.h"
 #include "usage.h"
 #include "workload.h"
 
@@ -22,11 +25,11 @@ static const char USAGE[] =
     "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
     "  mixed|accounts-{transfer,stepwise,increment,upsert}|vectors-{load,nearest}|\n"
     "  orders-{load,warm,lookup,query,ranked,update,count,sum,ycsb-a,ycsb-b,ycsb-e}|\n"
-    "  steady-{update,lookup,query,top,count,sum}|tasks-{finish,poll}|sessions-insert]\n"
+    "  steady-{update,lookup,mixed,query,top,count,sum}|tasks-{finish,poll}|sessions-insert]\n"
     "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
     "[--outstanding 64] [--connections 1|--second ADDRESS:PORT] [--seconds 1] [--calls MAX]\n"
     "[--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] [--traced] [--flood] [--retry]\n"
-    "[--gated] [--cold] [--rate N] [--accounts 2]\n"
+    "[--gated] [--cold] [--rate N] [--accounts 2] [--update-percent 50] [--timeline]\n"
     "Rows are a multiple of 100. A value has 8 to 1000000 bytes.\n"
     "A transfer needs two accounts. Operations on accounts take neither --flood nor --retry.";
 
@@ -60,7 +63,8 @@ struct load {
     long client_count;
     long outstanding; /* on each connection; with --second, on both together */
     long open;
-    bool flood, retries, gated, cold;
+    bool flood, retries, gated, cold, has_timeline;
+    struct timeline timeline;
     double rate; /* calls a second; 0: as many as the server answers */
     struct base_arena scratch;
     /* The rest belongs to one phase. */
@@ -82,8 +86,8 @@ static void terminate(int number)
 static bool goes_on(const struct load *load)
 {
     const struct extent *extent = &load->extent;
-    if (load->flood)
-        return true;
+    if (load->flood || load->has_timeline)
+        return !terminated;
     if (load->failed || load->started >= extent->calls_max)
         return false;
     return load->started < extent->calls_min || load->progress_s < load->begin_s + extent->seconds;
@@ -147,8 +151,10 @@ static void call_ended(void *arg, struct call *call)
 {
     struct load *load = ((struct client *)arg)->load;
     load->progress_s = bench_now_s();
-    if (load->retries && !load->failed && call_status_is_transient(call->status) &&
-        load->progress_s < call->begun_s + RETRY_S_MAX) {
+    if (load->has_timeline && call->status != BASE_OK)
+        timeline_add_error(&load->timeline, call);
+    if (load->retries && (!load->failed || load->has_timeline) &&
+        call_status_is_transient(call->status) && load->progress_s < call->begun_s + RETRY_S_MAX) {
         call->retry_s = load->progress_s + RETRY_PAUSE_S;
         load->retried++;
         return;
@@ -161,6 +167,8 @@ static void call_ended(void *arg, struct call *call)
         return;
     }
     load->open--;
+    if (load->has_timeline)
+        timeline_add_call(&load->timeline, call, progress == PROGRESS_DONE, load->progress_s);
     if (load->flood && load->done + load->failed == 0)
         puts("");
     if (progress == PROGRESS_GAVE_UP) {
@@ -187,10 +195,16 @@ static double phase(struct load *load, struct extent extent)
     if (load->latency_ns)
         ch_histogram_free(load->latency_ns);
     load->latency_ns = ch_histogram_new();
-    while (!terminated) {
+    while (!terminated || load->has_timeline) {
         double sent_s = bench_now_s();
-        for (long i = 0; i < load->client_count; i++)
+        if (load->has_timeline && sent_s >= load->timeline.printed_s + 1)
+            timeline_print(&load->timeline);
+        /* The first connection takes the calls that are due, so each is the first in turn. */
+        long first = load->rate > 0 ? (long)load->started : 0;
+        for (long turn = first; turn < first + load->client_count; turn++) {
+            long i = turn % load->client_count;
             load->transport->send(load->clients[i].connection, &sockets[i * CONNECTION_SOCKETS]);
+        }
         if (!load->open && !goes_on(load))
             break;
         if (poll(sockets, socket_count, poll_ms(load, sent_s)) > 0) {
@@ -222,6 +236,11 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
 {
     struct base_arena arena = { 0 };
     uint64_t complete = load->workload.calls;
+    if (load->has_timeline) {
+        phase(load, extent);
+        timeline_print(&load->timeline);
+        return;
+    }
     if (complete) {
         extent = (struct extent){ .calls_min = complete, .calls_max = complete };
     } else if (!load->flood && !load->cold) {
@@ -317,8 +336,9 @@ static bool within(long value, long min, long max)
 int main(int argc, char **argv)
 {
     struct load load = { .client_count = 1, .outstanding = 64 };
-    struct workload_options work = { "empty", "bench", .rows = 2000, .value_bytes = 100,
-                                     .accounts = 2 };
+    struct workload_options work = { "empty",       "bench",
+                                     .rows = 2000,  .value_bytes = 100,
+                                     .accounts = 2, .update_percent = 50 };
     struct connection_options options = { .next = next_call, .ended = call_ended };
     long calls = LONG_MAX;
     double seconds = 1;
@@ -329,6 +349,8 @@ int main(int argc, char **argv)
         { "--project", .text = &work.project },
         { "--rows", &work.rows },
         { "--accounts", &work.accounts },
+        { "--update-percent", &work.update_percent },
+        { "--timeline", .on = &load.has_timeline },
         { "--first-row", &work.first_row },
         { "--in-order", .on = &work.in_order },
         { "--value-bytes", &work.value_bytes },
@@ -357,7 +379,7 @@ int main(int argc, char **argv)
         !within(load.outstanding, 1, OUTSTANDING_MAX) ||
         !within(load.client_count, 1, second ? 1 : CONNECTIONS_MAX) ||
         !within(work.rows, 1, WORKLOAD_ROWS_MAX) || work.rows % WORKLOAD_FILL_ROWS != 0 ||
-        !within(work.accounts, 1, WORKLOAD_ROWS_MAX) ||
+        !within(work.update_percent, 0, 100) || !within(work.accounts, 1, WORKLOAD_ROWS_MAX) ||
         !within(work.first_row, 0, WORKLOAD_ROWS_MAX - work.rows) ||
         !within(work.value_bytes, WORKLOAD_VALUE_BYTES_MIN, WORKLOAD_VALUE_BYTES_MAX))
         return bench_usage(USAGE);
@@ -383,5 +405,5 @@ int main(int argc, char **argv)
     stage_run(&load, STAGE_AUDIT);
     load_close(&load);
     base_arena_free(&arena);
-    return load.failed > 0 && !load.flood;
+    return load.failed > 0 && !load.flood && !load.has_timeline;
 }

@@ -18,6 +18,7 @@ struct workload_options {
     bool in_order;        /* again and again from the first to the last, instead of at random */
     long value_bytes, accounts;
     bool postgres;
+    long update_percent; /* of the calls of steady-mixed */
 };
 
 /* A positive id for each number, scattered like the ids that Datastore allocates. */

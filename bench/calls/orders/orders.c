@@ -9,7 +9,7 @@
 #include <time.h>
 
 enum { CUSTOMER_ORDERS = 10, CITIES = 1000, TOTAL_MAX = 100000, LOAD_ORDERS = 500 };
-enum { TOP_ORDERS = 10 };
+enum { TOP_ORDERS = 10, PERCENT_OF_OPTIONS = -1 };
 enum { WARM_STRIDE = 10 }; /* fewer orders than an SSTable block or a page of PostgreSQL holds */
 static const uint64_t PRIME = 2654435761; /* multiplying by it permutes any smaller range */
 static const int64_t LOADED_US = 1600000000000000;
@@ -40,6 +40,7 @@ static const struct mix {
     { "orders-ycsb-e", ZIPFIAN, ORDER_SCAN, ORDER_PUT, 5 },
     { "steady-update", PERMUTED, ORDER_REPRICE },
     { "steady-lookup", UNIFORM, ORDER_LOOKUP },
+    { "steady-mixed", UNIFORM, ORDER_LOOKUP, ORDER_REPRICE, PERCENT_OF_OPTIONS },
     { "steady-query", UNIFORM, ORDER_QUERY, .is_steady = true },
     { "steady-top", UNIFORM, ORDER_TOP, .is_steady = true },
     { "steady-count", UNIFORM, ORDER_COUNT, .is_steady = true },
@@ -110,7 +111,9 @@ static void call_choose(struct orders *self, struct call *call, uint64_t *positi
     const struct mix *mix = self->mix;
     uint64_t rows = (uint64_t)self->options->rows, row,
              count = mix->verb == ORDER_TOP ? TOP_ORDERS : 1;
-    call->verb = nrand48(self->random) % 100 < mix->other_percent ? mix->other : mix->verb;
+    long percent = mix->other_percent == PERCENT_OF_OPTIONS ? self->options->update_percent
+                                                            : mix->other_percent;
+    call->verb = nrand48(self->random) % 100 < percent ? mix->other : mix->verb;
     if (mix->keys == EVERY_ORDER) {
         row = (*position)++ * LOAD_ORDERS;
         count = MIN(LOAD_ORDERS, rows - row);
