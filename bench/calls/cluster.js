@@ -98,6 +98,8 @@ class Cluster {
       const names = withHosts(`if hosts_make ${this.machines}; then echo "$space $net"; else hosts_remove; fi`).trim();
       if (!names) throw new Error('three secured machines need network namespaces, which are not permitted here');
       [this.namespace, this.network] = names.split(' ');
+      // Release 1.3.0 cannot join from a host that may bind any address.
+      withHosts(`space=${this.namespace}; on 2 sh -c 'echo 0 | tee /proc/sys/net/ipv?/ip_nonlocal_bind'`);
     }
     this.strata('cell', 'init', ...this.machineFlags(1), ...ports);
     for (const host of this.hosts.slice(1)) this.on(host, ...this.joinArguments(host, this.strata('machine', 'token')));
