@@ -80,4 +80,4 @@ function removeDirectory(dir) {
 }
 
 module.exports = {
-  retry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, deviceBytes, execute, signalAll, makeDirectory, removeDirectory };
+  retry, procEntry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, deviceBytes, execute, signalAll, makeDirectory, removeDirectory };
