@@ -12,6 +12,7 @@
 
 enum { HEADERS_MAX = 10, WINDOW_BYTES = 1 << 30, READ_BYTES = 64 << 10, UNSENT_BYTES = 256 << 10 };
 enum { PATH_HEADER = 2 };
+static const double BACKOFF_S = 1; /* gRPC's first pause after a failed attempt to connect */
 
 /* One TCP connection. There is none while `session` is NULL. */
 struct link {
@@ -20,7 +21,7 @@ struct link {
     int fd;
     SSL *tls;
     struct base_buf unsent;
-    bool socket_full;
+    bool socket_full, has_answered;
 };
 
 struct connection {
@@ -32,6 +33,7 @@ struct connection {
     struct call *calls;
     SSL_CTX *tls_context;
     struct link links[CONNECTION_SOCKETS];
+    double connect_s; /* No attempt to connect begins before this time. */
 };
 
 static void call_end(struct link *self, struct call *call)
@@ -132,6 +134,9 @@ static void socket_open(struct link *self)
 static void disconnect(struct link *self, const char *why)
 {
     struct connection *owner = self->owner;
+    if (!self->has_answered)
+        owner->connect_s = bench_now_s() + BACKOFF_S;
+    self->has_answered = false;
     nghttp2_session_del(self->session);
     SSL_free(self->tls);
     close(self->fd);
@@ -201,7 +206,7 @@ static void call_start(struct connection *self, struct link *link, struct call *
                                        &body, call) > 0);
 }
 
-/* The link for new calls. NULL: all have had a GOAWAY, and still wait for replies. */
+/* The link for new calls. NULL: all finish their calls after a GOAWAY, or the backoff lasts. */
 static struct link *link_choose(struct connection *self)
 {
     struct link *unused = NULL;
@@ -212,11 +217,11 @@ static struct link *link_choose(struct connection *self)
         else if (nghttp2_session_check_request_allowed(link->session))
             return link;
     }
-    if (unused) {
-        unused->owner = self;
-        socket_open(unused);
-        session_open(unused);
-    }
+    if (!unused || bench_now_s() < self->connect_s)
+        return NULL;
+    unused->owner = self;
+    socket_open(unused);
+    session_open(unused);
     return unused;
 }
 
@@ -246,6 +251,7 @@ static void link_receive(struct link *self)
         size_t len = transfer(self, false, data, sizeof(data));
         if (!len)
             return;
+        self->has_answered = true;
         ssize_t used = nghttp2_session_mem_recv(self->session, data, len);
         if (used < 0)
             disconnect(self, nghttp2_strerror((int)used));
