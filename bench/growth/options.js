@@ -13,7 +13,7 @@ const FLAGS = {
   'period-ms': [20, COUNT, 'The period of the quota.'],
   rows: [50000, `${COUNT}00`, 'The orders in the database, a multiple of 100.'],
   connections: [24, COUNT, 'The connections of a load.'],
-  outstanding: [16, COUNT, 'The calls in flight on each connection, at most.'],
+  outstanding: [16, COUNT, 'The calls in flight on each connection, at most. Queries have a quarter.'],
   rounds: [5, COUNT, 'The rounds of queries, after two that warm the caches.'],
   'round-seconds': [5, COUNT, 'The length of such a round.'],
   'update-percent': [50, '\\d\\d?|100', 'The share of updates among lookups and updates.'],

@@ -174,6 +174,9 @@ static bool decode(long rows, const struct call *call, struct order_answer *answ
     }
     if (method == DS_METHOD(RUN_QUERY)) {
         const DS(QueryResultBatch) *batch = ((DS(RunQueryResponse) *)reply)->batch;
+        if (batch && batch->n_entity_results < call->count &&
+            batch->more_results == DS_IS(QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__NOT_FINISHED))
+            fputs("a slow query has ended as NOT_FINISHED; lower --outstanding\n", stderr);
         return batch && results_read(rows, batch->entity_results, batch->n_entity_results, answer);
     }
     if (method == DS_METHOD(COMMIT)) {
