@@ -8,6 +8,7 @@ struct model {
     float demand;   /* of the reads, in threads */
     float other[3]; /* each member's load without them; the leader is last */
     float log_bytes;
+    bool lagging; /* the followers cannot catch up */
     struct txn__shares shares;
     float own;
     bool on;
@@ -23,6 +24,7 @@ static void run(struct model *model, int steps)
         for (size_t i = 0; i < 2; i++) {
             float part = old.followers[i].share * model->demand;
             model->shares.followers[i].able = true;
+            model->shares.followers[i].silent = model->lagging && model->shares.followers[i].wanted;
             model->shares.followers[i].seen =
                 (struct txn__reader_load){ MIN(1, part + model->other[i]), part * 10000 };
             left -= part;
@@ -81,4 +83,18 @@ Test(shares, are_not_worth_it_for_few_reads_among_many_writes)
     struct model model = { 0.05f, { 0, 0, 0.9f }, .log_bytes = 10e6f };
     run(&model, 30);
     cr_assert_eq(model.switches, 0U);
+}
+
+Test(shares, outlast_a_short_silence_and_rest_after_a_long_one)
+{
+    struct model model = { 1 };
+    run(&model, 20);
+    model.lagging = true;
+    run(&model, 2);
+    cr_assert_gt(model.shares.followers[0].share, 0.3f);
+    run(&model, 25);
+    cr_assert(!model.on && model.switches == 2);
+    model.lagging = false;
+    run(&model, 10);
+    cr_assert(model.on);
 }

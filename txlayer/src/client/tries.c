@@ -133,12 +133,13 @@ static CH_WAITS void *try_follower(struct txn__tries *tries, struct txn__route *
 {
     struct ch_env *env = tries->client->env;
     ch_time now = ch_now(env);
-    call.deadline = MIN(tries->is_long ? tries->until : now + TXN__FOLLOWER_TRY_MS * CH_MS,
-                        now + (tries->deadline - now) / 2);
+    ch_time until = tries->is_long ? tries->until : now + TXN__FOLLOWER_TRY_MS * CH_MS;
+    call.deadline = MIN(until, now + (tries->deadline - now) / 2);
     follower->refs++;
     bool answered = base_status_drop(ch_combine(&follower->combiners[kind], &call)) == BASE_OK;
     const txn__outcome *outcome = answered ? outcome_in(call.result) : NULL;
-    if (!ch_cancelled() && (!outcome || outcome->not_leader || may_pass(outcome->code)))
+    bool gave_up = ch_cancelled() || (call.deadline < until && ch_now(env) >= call.deadline);
+    if (!gave_up && (!outcome || outcome->not_leader || may_pass(outcome->code)))
         txn__follower_failed(tries->route->followers, follower, ch_now(env));
     txn__route_drop(follower);
     return outcome && outcome->code == BASE_OK ? call.result : NULL;

@@ -11,7 +11,7 @@ static const float ALONE_LOAD = 0.45f;        /* of all readers together, which 
 static const float GAIN = 0.15f;
 /* Clients learn the shares from the leader's answers, so it keeps some reads. */
 static const float SHARED_MAX = 0.95f;
-enum { QUIET_STEPS = 5 };
+enum { QUIET_STEPS = 5, MISSES_MAX = 3, REST_STEPS = 30 };
 
 bool txn__shares_are_worthwhile(float reads, float log_bytes)
 {
@@ -39,6 +39,17 @@ static struct txn__reader_load all_readers(const struct txn__shares *shares,
     return sum;
 }
 
+/* A follower loses its caches when it stops, so a short silence does not stop it. */
+static bool is_usable(struct txn__follower *follower)
+{
+    follower->misses = follower->silent ? follower->misses + 1 : 0;
+    if (follower->wanted && follower->misses >= MISSES_MAX)
+        follower->rest = REST_STEPS;
+    else if (follower->rest)
+        follower->rest--;
+    return follower->able && !follower->rest && (follower->wanted || !follower->silent);
+}
+
 bool txn__shares_step(struct txn__shares *shares, struct txn__reader_load own, float log_bytes)
 {
     struct txn__reader_load all = all_readers(shares, own);
@@ -48,11 +59,13 @@ bool txn__shares_step(struct txn__shares *shares, struct txn__reader_load own, f
     for (size_t i = 0; i < shares->count; i++) {
         struct txn__follower *follower = &shares->followers[i];
         float room = own.load - follower->seen.load;
-        /* A follower begins without a share, because the long reads may be relief enough. */
-        if (follower->wanted && busy && needed)
+        /* A follower begins without a share, because the long reads may be relief enough. A
+         * share that no client uses does not grow. */
+        if (follower->wanted && busy && needed &&
+            (follower->seen.reads > 0 || follower->share == 0))
             follower->share = MAX(0, follower->share + GAIN * room / all.load);
         bool in_use = follower->wanted && (follower->seen.reads > 0 || room > 0);
-        follower->wanted = follower->able && shares->quiet < QUIET_STEPS &&
+        follower->wanted = is_usable(follower) && shares->quiet < QUIET_STEPS &&
                            (in_use || (busy && needed && room >= ROOM));
         if (!follower->wanted)
             follower->share = 0;

@@ -20,10 +20,12 @@ struct txn__reader_load {
 
 struct txn__follower {
     struct txn__reader_load seen;
-    bool able; /* it has answered, and would add CPU time */
+    bool able;   /* it would add CPU time */
+    bool silent; /* it has not answered, or has not caught up */
     /* Results: */
     bool wanted; /* it takes the long reads, and this share of the short ones */
     float share;
+    unsigned misses, rest; /* steps in a row in which it was silent, and until it is tried again */
 };
 
 struct txn__shares {

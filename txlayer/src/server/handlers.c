@@ -327,7 +327,7 @@ static CH_WAITS struct base_status invite(void *self, struct ch_call *call, cons
 {
     const Strata__Txlayer__V1__InviteRequest *request = message;
     struct txn__shard *shard = txn__shard_at(self, request->shard);
-    if (!shard || !shard->log)
+    if (!shard || !shard->log || shard->keeper.closed) /* then it takes no further users */
         return base_status_make(BASE_UNAVAILABLE, "this server is no member of shard %u",
                                 request->shard);
     *reply = TXN__MESSAGE(ch_call_arena(call), InviteReply, invite_reply);

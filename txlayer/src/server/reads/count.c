@@ -24,6 +24,9 @@ static CH_WAITS bool table_has_all(struct txn__lead *lead,
                                                                  ch_now(lead->env))) == BASE_OK;
     if (txn__recent_none(lane, timestamp))
         return true;
+    if (lead->follower && /* it cannot hurry the applier, so it does not wait for it */
+        base_status_drop(txn__apply_await(lead, timestamp, false, ch_now(lead->env))) != BASE_OK)
+        return false;
     Strata__Txlayer__V1__ScanRequest asked = *request;
     struct txn__recent recent;
     asked.timestamp = timestamp;

@@ -117,18 +117,19 @@ static void run_invitation(void *arg)
                        TXN__METHOD(INVITE), &request, &options, &arena, (void **)&reply);
     bool answered = base_status_drop(status) == BASE_OK;
     invitee->serves = answered && request.wanted;
-    follower->able = answered && shard->config->follower_reads;
-    if (follower->able) {
+    follower->silent = !answered;
+    follower->seen.reads = 0;
+    if (answered) {
         /* Followers that have begun make the host fuller, which must not end their work. */
         follower->able = request.wanted || ch_thread_load(shard->env).starved < STARVED ||
                          !ch_share_cores(ch_server_address(shard->server->rpc),
                                          base_bytes_cstr(&arena, ch_bytes_of(reply->address)));
         follower->seen.load = reply->load;
-        follower->seen.reads = request.wanted && reply->read_work > invitee->read_work
-                                   ? (float)(reply->read_work - invitee->read_work)
-                                   : 0;
+        if (request.wanted && reply->read_work > invitee->read_work)
+            follower->seen.reads = (float)(reply->read_work - invitee->read_work);
         invitee->read_work = reply->read_work;
     }
+    follower->able &= shard->config->follower_reads;
     base_arena_free(&arena);
 }
 
