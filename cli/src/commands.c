@@ -20,7 +20,8 @@ extern const struct cli_command cli_up_commands[], cli_down_commands[], cli_emul
     cli_init_commands[], cli_relay_commands[], cli_sql_commands[], cli_database_commands[],
     cli_backup_key_commands[], cli_export_bucket_commands[], cli_copy_commands[],
     cli_recover_commands[], cli_ca_commands[], cli_machine_key_commands[], cli_admin_key_commands[],
-    cli_audit_commands[], cli_operation_commands[], cli_query_stats_commands[];
+    cli_audit_commands[], cli_operation_commands[], cli_query_stats_commands[],
+    cli_scaling_commands[];
 
 static int new_service(const struct cli_args *args)
 {
@@ -94,8 +95,9 @@ const struct cli_section cli_commands[] = {
     { "Projects", LISTS(cli_bill_commands, cli_quota_commands, cli_credentials_commands) },
     { "Changing a cluster",
       LISTS(cli_machine_commands, cli_join_commands, cli_machine_key_commands, cli_master_commands,
-            cli_job_commands, cli_setting_commands, cli_shard_commands, cli_entity_group_commands,
-            cli_zone_commands, cli_upgrade_commands, cli_recover_commands) },
+            cli_job_commands, cli_scaling_commands, cli_setting_commands, cli_shard_commands,
+            cli_entity_group_commands, cli_zone_commands, cli_upgrade_commands,
+            cli_recover_commands) },
     { "Clusters on several hosts",
       LISTS(cli_cluster_commands, cli_admin_commands, cli_admin_key_commands, cli_context_commands,
             cli_tls_commands, cli_ca_commands) },

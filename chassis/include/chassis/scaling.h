@@ -25,6 +25,12 @@ bool ch_share_cores(const char *a, const char *b);
  * shards may be added or moved without a command. Otherwise it is missing, or holds the reason. */
 #define CH_SCALING_STATE_NAME "/%s/scaling/state"
 #define CH_SCALING_ACTIVE "active"
+/* The operator's switch, "on" or "off". Scaling is off without it, and below the feature level. */
+#define CH_SCALING_SWITCH_NAME "/%s/settings/scaling"
+enum { CH_SCALING_LEVEL = 6 };
+/* A job's own master asks for at least N tasks by writing "N reason"; the second %s is the job. The
+ * reason completes "The job gets N tasks for". The job's maximum and the machines still limit N. */
+#define CH_SCALING_WANTS_NAME "/%s/scaling/wants/%s"
 
 /* Logs a decision with its reason, as an event that the console lists among the decisions. */
 #define CH_SCALING_EVENT "scaling: "

@@ -228,7 +228,8 @@ static void name_value_add(struct description *d, struct base_bytes value)
     struct ch_key key;
 
     if (is_in(d->resource, "joins/") || is_in(d->resource, "settings/quotas/") ||
-        is_in(d->resource, "settings/level") || is_in(d->resource, "settings/version"))
+        is_in(d->resource, "settings/level") || is_in(d->resource, "settings/version") ||
+        is_in(d->resource, "settings/scaling"))
         detail_add(d, "value", base_bytes_show(d->arena, value, NAME_MAX_BYTES));
     if (is_in(d->resource, "keys/") &&
         base_status_drop(ch_key_decode(value, d->arena, &key)) == BASE_OK) {

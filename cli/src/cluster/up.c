@@ -9,6 +9,7 @@
 
 #include "backup/schedule.h"
 #include "chassis/startup.h"
+#include "chassis/scaling.h"
 #include "chassis/version.h"
 #include "cluster.h"
 #include "access/fleet.h"
@@ -20,6 +21,7 @@
 #include "etcd.h"
 #include "old_cell.h"
 #include "up_jobs.h"
+#include "scaling.h"
 
 enum {
     MACHINES_DEFAULT = 3,
@@ -339,6 +341,8 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
 {
     if (up->founds)
         BASE_TRY(cli_level_write(up->cli, ch_program_level()));
+    if (up->founds && !up->cli->cell.emulator && ch_program_level() >= CH_SCALING_LEVEL)
+        BASE_TRY(cli_scaling_set(up->cli, true));
     if (up->web_access)
         BASE_TRY(cli_web_access_set(up->cli, up->web_access, up->cli->cell.emulator));
     return cli_up_jobs_submit(up->cli, &up->jobs, up->choices);

@@ -15,6 +15,7 @@
 #include "chassis/version.h"
 #include "degraded.h"
 #include "roster.h"
+#include "scaling/switch.h"
 
 #define KEY(field, name, type, fallback, doc) \
     CH_CONFIG(clu_master_config, field, name, type, fallback, doc)
@@ -247,6 +248,7 @@ static struct base_status fibers_start(struct clu_master *master)
     BASE_TRY(ch_gate_spawn(&master->gate, "degrade", clu__degrade_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "clocks", clu__clocks_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "scaling switch", clu__switch_fiber, master));
     if (*master->config->credentials)
         BASE_TRY(clu__roster_start(master));
     return ch_gate_spawn(&master->gate, "autoscaler", clu__autoscaler_fiber, master);

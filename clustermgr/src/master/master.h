@@ -76,7 +76,8 @@ struct clu_master {
     struct ch_cond changed; /* after each applied command, each change of `term`, and at the stop */
     struct clu_watches watches;
     uint64_t watch_ids;
-    ch_time last_turn; /* of the agents that wait to be told of new assignments */
+    uint64_t scaling_term; /* the term in which scaling is active, or 0 (scaling/switch.h) */
+    ch_time last_turn;     /* of the agents that wait to be told of new assignments */
     struct clu_front fronts[CLU_FRONTS_MAX];
     size_t front_count;
     struct ch_server *server;

@@ -98,6 +98,10 @@ struct clu_task {
     uint32_t restarts;
     int64_t pid, since_us;
     uint64_t cpu_millis_used, memory_bytes_used; /* last reported; not part of the state */
+    struct { /* the leader's: how long this placement may take to become healthy (switch.c) */
+        uint64_t incarnation;
+        int64_t until;
+    } start;
 };
 struct clu_job {
     RB_ENTRY(clu_job) entry;
