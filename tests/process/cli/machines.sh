@@ -44,6 +44,7 @@ sed '/^variants:/,$d' "$(dirname "$strata")/jobs/queryserver.yaml" >"$dir/plain.
 refuses 'would restart without --' job update "$dir/plain.yaml"
 step "maintenance"
 soon 'm3 may be away' machine maintenance m3
+soon 'is on and paused, because machine m3 is in maintenance' scaling
 refuses 'm3 is in maintenance' machine maintenance m2
 shows 'm2 may be away' machine maintenance m2 1m --yes
 shows 'tasks again' machine uncordon m2

@@ -297,6 +297,9 @@ CELL_TEST(the_master_s_state_outlives_it)
 
     cell_up();
     count = tasks_get(before);
+    /* Each new leader would pause scaling, and say so in a name. */
+    cr_assert_eq(STRATA("scaling off"), 0, "%s", output);
+    WAIT_UNTIL(20, STRATA("names /local/scaling/state") == 0 && strstr(output, " off"));
     /* The leader stores the time at its next tick, which may come after `up` has returned. */
     WAIT_UNTIL(60, STRATA("names") == 0 && strstr(output, "/local/clock "));
     snprintf(names, sizeof(names), "%.4095s", output);

@@ -104,8 +104,10 @@ static const char *state_decide(struct watcher *watcher, struct base_arena *aren
 {
     ch_time now = ch_now(watcher->master->env);
 
-    if (!clu__scaling_on(watcher->master->state))
+    if (!clu__scaling_on(watcher->master->state)) {
+        watcher->calm_at = CH_NEVER;
         return "off";
+    }
     const char *cause = cause_find(watcher, arena);
 
     if (cause) {
