@@ -3,7 +3,7 @@ name: queryserver
 owner: strata
 command: queryserver
 tasks: 1 # on one computer
-autoscale: { min: 3, max: 64, cpu: 600m } # on real hosts; a machine runs one for each 8 cores and 4 GiB
+autoscale: { min: 3, max: 64, cpu: 600m } # on real hosts; a machine runs one for each 8 cores (4 under load) and 4 GiB
 front: datastore
 resources: { cpu: 300m, memory: 256MiB }
 after: [txserver]

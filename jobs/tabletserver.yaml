@@ -3,7 +3,7 @@ name: tabletserver
 owner: strata
 command: tabletserver
 tasks: 3 # on one computer
-autoscale: { min: 3, max: 64, cpu: 500m } # on real hosts; a machine runs one for each 8 cores and 4 GiB
+autoscale: { min: 3, max: 64, cpu: 500m } # on real hosts; a machine runs one for each 8 cores (4 under load) and 4 GiB
 front: bigtable
 resources: { cpu: 300m, memory: 1GiB }
 after: [tabletmaster]

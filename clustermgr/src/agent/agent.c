@@ -300,6 +300,8 @@ static CLU_PB(Task) * task_message(const struct clu_agent_task *task, struct bas
     out->pid = task->run ? task->pid : 0;
     out->cpu_millis_used = task->cpu_millis_used;
     out->memory_bytes_used = task->memory_bytes_used;
+    out->thread_busy_millis = task->thread.busy_millis;
+    out->thread_starved_millis = task->thread.starved_millis;
     return out;
 }
 

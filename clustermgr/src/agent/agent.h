@@ -71,6 +71,11 @@ struct clu_agent_task {
     uint64_t log_begin;  /* bytes cut off the front of its log so far */
     bool log_cutting;    /* while it is rotated: offsets read now may be wrong */
     uint64_t cpu_ticks, cpu_millis_used, memory_bytes_used;
+    struct clu_agent_thread {
+        ch_time at; /* of the two totals; 0: they were not read */
+        uint64_t busy_ns, starved_ns;
+        uint32_t busy_millis, starved_millis; /* as in Task of cell.proto */
+    } thread;
     ch_time cpu_at;
 };
 

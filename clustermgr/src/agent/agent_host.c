@@ -238,12 +238,30 @@ static uint64_t small_host_limit(const struct clu_agent_task *task)
     return local_memory() ? local_share(task) : host / 2;
 }
 
+/* Whether load has brought more tasks of the job than the machine runs when it is idle. */
+static bool is_extra(const struct clu_agent_task *task)
+{
+    const CLU_PB(JobSpec) *spec = task->assignment->spec;
+    const struct clu_agent_host *host = &task->agent->host;
+    const struct clu_agent_task *other;
+    uint32_t tasks = 0;
+
+    TAILQ_FOREACH(other, &task->agent->tasks, entry)
+    tasks += other->wanted &&
+             base_bytes_eq(ch_bytes_of(other->assignment->spec->name), ch_bytes_of(spec->name));
+    return clu_job_shares_port(spec) &&
+           tasks >
+               clu_tasks_per_machine(CLU_PER_MACHINE_LEVEL, host->cpu_millis, host->memory_bytes);
+}
+
 /* Caches keep their size until the task restarts, so they leave room for the tasks that a higher
  * feature level will bring. A local machine of the default size goes by its host instead. */
 uint64_t clu__agent_memory_share(const struct clu_agent_task *task)
 {
     uint64_t share = limits_at(task, CLU_PER_MACHINE_LEVEL).memory_max;
 
+    if (is_extra(task) && !task->assignment->spec->memory_limit)
+        share /= 2;
     if (is_nominal(task->agent) && !task->assignment->spec->memory_limit)
         share = local_memory() ? local_share(task) : (uint64_t)CH_USUAL_SHARE_MIB << 20;
     return MIN(share, clu__agent_memory_limit(task));

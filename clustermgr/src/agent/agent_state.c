@@ -12,6 +12,8 @@
 
 #include "agent.h"
 #include "chassis/log.h"
+#include "chassis/scaling.h"
+#include "chassis/version.h"
 #include "chassis/offload.h"
 
 enum { PROC_PART_BYTES = 16 << 10, KILLED_MS = 2000 };
@@ -288,6 +290,8 @@ void clu__agent_rivals_kill(struct clu_agent_task *task)
 
 /* ---- usage ---- */
 
+enum { IDLE_CPU_MILLIS = 8 }; /* a task that uses less is not worth reading a second file */
+
 static CH_WAITS void usage_read(struct clu_agent *agent, int64_t pid, struct base_buf *text,
                                 uint64_t *ticks, uint64_t *pages)
 {
@@ -299,6 +303,43 @@ static CH_WAITS void usage_read(struct clu_agent *agent, int64_t pid, struct bas
         return;
     *ticks = stat_field(text, 14) + stat_field(text, 15);
     *pages = stat_field(text, 24);
+}
+
+/* The totals of the process's main thread, which runs a server's event loop. */
+static CH_WAITS struct clu_agent_thread thread_read(struct clu_agent *agent, int64_t pid,
+                                                    struct base_buf *text)
+{
+    struct clu_agent_thread thread = { 0 };
+    char path[64];
+
+    snprintf(path, sizeof(path), "/proc/%" PRId64 "/schedstat", pid);
+    if (base_status_drop(proc_read(agent, path, text)) == BASE_OK &&
+        sscanf((char *)text->data, "%" SCNu64 " %" SCNu64, &thread.busy_ns, &thread.starved_ns) ==
+            2)
+        thread.at = ch_now(agent->env);
+    return thread;
+}
+
+static void thread_note(struct clu_agent_thread *last, struct clu_agent_thread now)
+{
+    if (last->at && now.at > last->at && now.busy_ns >= last->busy_ns &&
+        now.starved_ns >= last->starved_ns) {
+        uint64_t length = (uint64_t)(now.at - last->at);
+
+        now.busy_millis = (uint32_t)((now.busy_ns - last->busy_ns) * 1000 / length);
+        now.starved_millis = (uint32_t)((now.starved_ns - last->starved_ns) * 1000 / length);
+    }
+    *last = now;
+}
+
+static struct clu_agent_task *task_of_pid(struct clu_agent *agent, int64_t pid)
+{
+    struct clu_agent_task *task;
+
+    TAILQ_FOREACH(task, &agent->tasks, entry)
+    if (task->run && task->pid == pid)
+        break;
+    return task;
 }
 
 void clu__agent_usage_read(struct clu_agent *agent)
@@ -321,17 +362,22 @@ void clu__agent_usage_read(struct clu_agent *agent)
 
         usage_read(agent, pids[i], &text, &ticks, &pages);
         now = ch_now(agent->env);
-        TAILQ_FOREACH(task, &agent->tasks, entry)
-        {
-            if (!task->run || task->pid != pids[i])
-                continue;
-            if (task->cpu_at && ticks >= task->cpu_ticks && now > task->cpu_at)
-                task->cpu_millis_used = (ticks - task->cpu_ticks) * 1000 * (uint64_t)CH_S /
-                                        ticks_per_s / (uint64_t)(now - task->cpu_at);
-            task->cpu_ticks = ticks;
-            task->cpu_at = now;
-            task->memory_bytes_used = pages * page;
-        }
+        if (!(task = task_of_pid(agent, pids[i])))
+            continue;
+        if (task->cpu_at && ticks >= task->cpu_ticks && now > task->cpu_at)
+            task->cpu_millis_used = (ticks - task->cpu_ticks) * 1000 * (uint64_t)CH_S /
+                                    ticks_per_s / (uint64_t)(now - task->cpu_at);
+        task->cpu_ticks = ticks;
+        task->cpu_at = now;
+        task->memory_bytes_used = pages * page;
+        struct clu_agent_thread thread = { 0 };
+
+        /* A report may become a command, and the log refuses these fields below their level. */
+        if (task->cpu_millis_used >= IDLE_CPU_MILLIS &&
+            ch_cell_level(agent->env) >= CH_SCALING_LEVEL)
+            thread = thread_read(agent, pids[i], &text);
+        if ((task = task_of_pid(agent, pids[i])))
+            thread_note(&task->thread, thread);
     }
     base_buf_free(&text);
     base_arena_free(&arena);

@@ -15,3 +15,11 @@ uint32_t clu_tasks_per_machine(uint32_t level, uint64_t cpu_millis, uint64_t mem
 
     return level < CLU_PER_MACHINE_LEVEL ? 1 : (uint32_t)MAX(1, MIN(tasks, CLU_PER_MACHINE_MAX));
 }
+
+uint32_t clu_tasks_per_busy_machine(uint64_t cpu_millis, uint64_t memory_bytes)
+{
+    uint64_t tasks = MIN(cpu_millis / CLU_PER_BUSY_TASK_CPU_MILLIS, CLU_PER_MACHINE_MAX);
+
+    return clu_tasks_per_machine(CLU_PER_MACHINE_LEVEL, tasks * CLU_PER_TASK_CPU_MILLIS,
+                                 memory_bytes);
+}

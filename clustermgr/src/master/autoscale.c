@@ -62,7 +62,7 @@ struct clu_scale clu_autoscale(const struct clu_scale_view *view, struct base_ar
     wanted = demand(view, scale.slot, load, arena, &scale.reason);
     if (wanted < view->least) {
         wanted = view->least;
-        scale.reason = "the cores of its machines";
+        scale.reason = view->least_reason ? view->least_reason : "the cores of its machines";
     }
     if (wanted > most)
         but = most == limits->max ? "; its max allows no more" : "; more tasks need more machines";

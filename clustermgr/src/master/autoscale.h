@@ -26,9 +26,10 @@ struct clu_scale_view {
     int64_t wall_us;
     uint64_t loads[CLU_LOOKS]; /* at the last looks. The least counts, so a spike does not */
     uint32_t tasks;
-    uint32_t room;  /* the machines can take no more tasks than this */
-    bool settled;   /* every task that has a machine is healthy */
-    uint32_t least; /* large machines call for so many tasks, whatever the load is */
+    uint32_t room;            /* the machines can take no more tasks than this */
+    bool settled;             /* every task that has a machine is healthy */
+    uint32_t least;           /* large machines call for so many tasks, whatever the load is */
+    const char *least_reason; /* when something else calls for them; else NULL */
 };
 struct clu_scale {
     uint32_t tasks;

@@ -10,6 +10,7 @@
 #include "master.h"
 #include "redact.h"
 #include "roster.h"
+#include "scaling/demand.h"
 #include "schedule.h"
 
 enum { REPORT_TASKS_MAX = 4096, REPORT_RUNS_MAX = 1024, MAINTENANCE_MS_MAX = 7 * 24 * 3600 * 1000 };
@@ -111,6 +112,8 @@ static CLU_PB(Task) * task_message(const struct clu_master *master, const struct
     if (task->machine && task->machine->up) {
         out->cpu_millis_used = task->cpu_millis_used;
         out->memory_bytes_used = task->memory_bytes_used;
+        out->thread_busy_millis = task->thread.busy;
+        out->thread_starved_millis = task->thread.starved;
     }
     out->disk = clu_data(arena, pin ? pin->disk : "");
     out->for_later = clu__task_for_later(master->state, task);
@@ -273,6 +276,7 @@ static bool task_new(struct clu_master *master, const struct clu_machine *machin
         return false;
     task->cpu_millis_used = now->cpu_millis_used;
     task->memory_bytes_used = now->memory_bytes_used;
+    task->thread = (struct clu_thread){ now->thread_busy_millis, now->thread_starved_millis };
     return task->state != now->state || task->healthy != (bool)now->healthy ||
            task->restarts != now->restarts || task->pid != now->pid ||
            !clu_str_same(task->endpoint, now->endpoint) || !clu_str_same(task->admin, now->admin) ||
@@ -366,8 +370,10 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
         !clu__machine_same(machine, request->machine))
         status = clu__propose(master, call, news, NULL);
     machine = machine_heard(master, name); /* the wait may have been long */
-    if (machine)
+    if (machine) {
+        machine->load = clu__machine_load(request);
         clu__faults_hear(master, machine, request->probes, reply, arena);
+    }
     if (!was_up && !base_failed(status))
         ch_event(master->env, CH_LOG_INFO, "machine %s is up", name);
     reply->heartbeat_ms = CLU_REPORT_MS * clu__slack(master);

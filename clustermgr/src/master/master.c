@@ -15,6 +15,7 @@
 #include "chassis/version.h"
 #include "degraded.h"
 #include "roster.h"
+#include "scaling/spreader.h"
 #include "scaling/switch.h"
 
 #define KEY(field, name, type, fallback, doc) \
@@ -249,6 +250,7 @@ static struct base_status fibers_start(struct clu_master *master)
     BASE_TRY(ch_gate_spawn(&master->gate, "clocks", clu__clocks_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scaling switch", clu__switch_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "spreader", clu__spreader_fiber, master));
     if (*master->config->credentials)
         BASE_TRY(clu__roster_start(master));
     return ch_gate_spawn(&master->gate, "autoscaler", clu__autoscaler_fiber, master);

@@ -17,8 +17,8 @@
  *
  * Tasks are placed in the order of bands, then jobs by name, then index. Each goes to the cheapest
  * machine that fits. What costs most is another task of the job on the machine, then in the zone,
- * then an unmet wish, then uneven use, then one resource stranded beside another that is used up
- * (Borg, 3.2). */
+ * then an unmet wish, then measured load, then uneven reservations, then one resource stranded
+ * beside another that is used up (Borg, 3.2). */
 #include "schedule.h"
 
 #include <inttypes.h>
@@ -186,6 +186,17 @@ static void job_count(struct pass *pass, size_t task)
     }
 }
 
+/* Takes one task of the job off the machine, so that its own share does not count against it. */
+static void task_discount(struct pass *pass, const struct clu_view_job *job, size_t machine)
+{
+    struct clu_resources *used = &pass->slots[machine].used;
+
+    used->cpu_millis -= job->resources.cpu_millis;
+    used->memory_bytes -= job->resources.memory_bytes;
+    used->disk_bytes -= job->resources.disk_bytes;
+    pass->on_machine[machine]--;
+}
+
 /* ---- feasibility and cost ---- */
 
 static const char *attribute_of(const struct clu_view_machine *machine, const char *attribute)
@@ -218,7 +229,8 @@ static enum obstacle feasible(const struct pass *pass, const struct clu_view_job
         if (!job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             return OBSTACLE_CONSTRAINT;
     if (job->distinct_machines &&
-        pass->on_machine[machine] > (job->shares_port ? view->further : 0))
+        pass->on_machine[machine] >
+            (job->shares_port ? view->further : 0) + (job->overflows ? view->extra : 0))
         return OBSTACLE_DISTINCT;
     if (used->cpu_millis + job->resources.cpu_millis > view->capacity.cpu_millis)
         return OBSTACLE_CPU;
@@ -235,10 +247,12 @@ static double share(uint64_t used, uint64_t more, uint64_t capacity)
 }
 
 enum {
+    COST_EXTRA = 200000,
     COST_SMALL_MACHINE = 100000,
     COST_SAME_MACHINE = 1000,
     COST_SAME_ZONE = 300,
     COST_WISH = 200,
+    COST_LOAD = 150,
     COST_USE = 100,
     COST_STRANDED = 20
 };
@@ -264,10 +278,12 @@ static double cost_of(const struct pass *pass, const struct clu_view_job *job, s
     most = most > disk ? most : disk;
     if (pass->wants_large && view->further == 0)
         cost += COST_SMALL_MACHINE;
+    if (job->overflows && pass->on_machine[machine] > view->further)
+        cost += COST_EXTRA;
     for (size_t i = 0; i < job->constraint_count; i++)
         if (job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             cost += COST_WISH;
-    return cost + COST_USE * most + COST_STRANDED * (most - least);
+    return cost + COST_LOAD * view->load + COST_USE * most + COST_STRANDED * (most - least);
 }
 
 /* ---- ranking ---- */
@@ -535,6 +551,22 @@ static void generations_advance(struct pass *pass)
     }
 }
 
+int32_t clu_schedule_apart(const struct clu_view *view, size_t task, struct base_arena *arena)
+{
+    const struct clu_view_job *job = &view->jobs[view->tasks[task].job];
+    int32_t from = view->tasks[task].machine;
+    const char *reason;
+    struct pass pass;
+
+    pass_init(&pass, view, arena);
+    job_count(&pass, task);
+    task_discount(&pass, job, (size_t)from);
+    pass.in_zone[pass.slots[from].zone]--;
+    int32_t to = machine_pick(&pass, job, &reason);
+
+    return to != CLU_NONE && pass.on_machine[to] < pass.on_machine[from] ? to : CLU_NONE;
+}
+
 /* ---- why ---- */
 
 const char *clu_schedule_stays(const struct clu_view *view, size_t task, struct base_arena *arena)
@@ -575,12 +607,8 @@ void clu_schedule_explain(const struct clu_view *view, size_t task, struct base_
         struct slot *slot = &pass.slots[i];
         enum obstacle obstacle;
 
-        if ((int32_t)i == subject->machine) { /* its own share does not count against it */
-            slot->used.cpu_millis -= job->resources.cpu_millis;
-            slot->used.memory_bytes -= job->resources.memory_bytes;
-            slot->used.disk_bytes -= job->resources.disk_bytes;
-            pass.on_machine[i]--;
-        }
+        if ((int32_t)i == subject->machine)
+            task_discount(&pass, job, i);
         obstacle = feasible(&pass, job, i);
         (*lines)[i] =
             base_arena_printf(arena,

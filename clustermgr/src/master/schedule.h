@@ -34,6 +34,8 @@ struct clu_view_machine {
     struct clu_resources reserved; /* by the jobs that are not in the view */
     uint32_t further;              /* tasks of a shares_port job that it runs beside the first */
     bool degraded;
+    uint32_t extra; /* tasks of an overflowing job that it runs beyond `further` */
+    double load;    /* measured, from 0 to 1; 0 where it is not to count */
 };
 struct clu_view_job {
     const char *name;
@@ -47,6 +49,7 @@ struct clu_view_job {
      * machines, its tasks prefer large ones. */
     bool shares_port;
     uint32_t spread;
+    bool overflows; /* it shares its port, and has more tasks than idle machines run */
 };
 struct clu_view_task {
     int32_t job; /* index of its job */
@@ -98,6 +101,10 @@ bool clu_constraint_met(const struct clu_constraint *constraint,
 /* Why a task must not leave its machine yet: no other has room for it. NULL: it may. It may also
  * when its job wants a machine for each task and every open machine has one. */
 const char *clu_schedule_stays(const struct clu_view *view, size_t task, struct base_arena *arena);
+
+/* The machine that a placed task would get if it were new, provided that a move there makes its
+ * job's tasks more even. Otherwise CLU_NONE. */
+int32_t clu_schedule_apart(const struct clu_view *view, size_t task, struct base_arena *arena);
 
 /* For `strata why`: one line for each machine, with what keeps the task off it, or what it would
  * cost there. */

@@ -10,9 +10,12 @@
 #include "chassis/log.h"
 #include "chassis/version.h"
 #include "master.h"
+#include "scaling/demand.h"
+#include "scaling/switch.h"
 #include "schedule.h"
 
 enum { PLAN_MAX = 4096 }; /* decisions of one command; the rest follow in the next pass */
+enum { FIRST_MACHINES = 3 };
 enum { REST = 3 }; /* a pass is followed by a rest so many times as long, in which changes gather */
 
 /* ---- the view ---- */
@@ -53,16 +56,29 @@ static void job_view(const struct clu_job *job, struct base_arena *arena, struct
 }
 
 /* Whether as many earlier tasks of its job are on its machine as the machine's size allows. */
-static bool is_surplus(const struct clu_task *task)
+static bool is_surplus(const struct clu_state *state, const struct clu_task *task)
 {
-    uint32_t before = 0;
-
     if (!task->machine || !clu_job_shares_port(task->job->spec))
         return false;
-    for (struct clu_task *other = RB_PREV(clu_tasks, NULL, (struct clu_task *)task);
-         other && other->job == task->job; other = RB_PREV(clu_tasks, NULL, other))
-        before++;
-    return before >= clu__tasks_per_machine(CLU_PER_MACHINE_LEVEL, task->machine);
+    return clu__task_rank(task) >=
+           (clu__scaling_on(state) ? clu__tasks_per_busy_machine(task->machine)
+                                   : clu__tasks_per_machine(CLU_PER_MACHINE_LEVEL, task->machine));
+}
+
+/* The tasks of a job's minimum wait for a cluster's first machines, which need their endpoints. */
+static bool overflows(const struct clu_view *view, const CLU_PB(JobSpec) * spec)
+{
+    uint32_t machines = 0, room = 0;
+
+    if (!clu_job_shares_port(spec))
+        return false;
+    for (size_t i = 0; i < view->machine_count; i++) {
+        if (view->machines[i].mode == CLU_DRAINING)
+            continue;
+        machines++;
+        room += 1 + view->machines[i].further;
+    }
+    return spec->tasks > room && (spec->tasks > spec->autoscale->min || machines >= FIRST_MACHINES);
 }
 
 /* A task with a client endpoint stays, because it may still reach the leaders. */
@@ -90,7 +106,7 @@ static void task_view(struct clu_state *state, const struct clu_task *task, int3
         .available = task->healthy && task->state == CLU_TASK(RUNNING),
         .reason = task->reason,
         .for_later = clu__task_for_later(state, task),
-        .surplus = is_surplus(task),
+        .surplus = is_surplus(state, task),
         .evicted = is_evicted(task),
     };
 }
@@ -101,10 +117,10 @@ static bool is_settled(const struct clu_state *state, const struct clu_job *job)
         const struct clu_task *task = job->tasks[i];
         const struct clu_machine *machine = task->machine;
 
-        if (machine
-                ? !machine->up || machine->mode == CLU_MACHINE(DRAINING) ||
-                      task->generation != job->generation || is_surplus(task) || is_evicted(task)
-                : !clu__task_vacant(state, task))
+        if (machine ? !machine->up || machine->mode == CLU_MACHINE(DRAINING) ||
+                          task->generation != job->generation || is_surplus(state, task) ||
+                          is_evicted(task)
+                    : !clu__task_vacant(state, task))
             return false;
     }
     return true;
@@ -138,6 +154,7 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
     struct clu_job *job;
     size_t count = 0;
     uint32_t level = clu__state_level(state);
+    bool scaling = clu__scaling_on(state), by_load = scaling && clu__several_hosts(state);
 
     *view = (struct clu_view){ .machines = machines, .jobs = jobs };
     RB_FOREACH(machine, clu_machines, &state->machines)
@@ -153,6 +170,9 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
             machine->used,
             clu__tasks_per_machine(level, machine) - 1,
             machine->degraded != CLU_FAULT_NONE,
+            scaling ? clu__tasks_per_busy_machine(machine) - clu__tasks_per_machine(level, machine)
+                    : 0,
+            by_load ? MAX(machine->load.used, machine->load.starved) / 1000.0 : 0,
         };
     }
     RB_FOREACH(job, clu_jobs, &state->jobs)
@@ -163,6 +183,7 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
         if (!is_seen(job, subject))
             continue;
         job_view(job, arena, &jobs[view->job_count]);
+        jobs[view->job_count].overflows = overflows(view, job->spec);
         for (uint32_t i = 0; i < job->spec->tasks; i++) {
             if (clu__task_vacant(state, job->tasks[i]))
                 continue;
@@ -262,7 +283,8 @@ void clu__scheduler_fiber(void *arg)
     double tokens = (double)master->config->moves_per_second;
     ch_time refilled = ch_now(master->env);
     uint64_t seen = UINT64_MAX, term = 0, degraded = 0;
-    uint32_t level = 0; /* a higher one may give machines room for further tasks */
+    uint32_t level = 0;   /* a higher one may give machines room for further tasks */
+    bool scaling = false; /* and so may this */
     bool again = false;
 
     while (!ch_cancelled()) {
@@ -271,7 +293,8 @@ void clu__scheduler_fiber(void *arg)
         struct base_status status;
 
         if (master->term != term || ch_cell_level(master->env) != level ||
-            master->degraded.changes != degraded) {
+            master->degraded.changes != degraded || clu__scaling_on(master->state) != scaling) {
+            scaling = clu__scaling_on(master->state);
             degraded = master->degraded.changes;
             level = ch_cell_level(master->env);
             term = master->term;

@@ -415,6 +415,21 @@ uint32_t clu__tasks_per_machine(uint32_t level, const struct clu_machine *machin
                                  machine->capacity.memory_bytes);
 }
 
+uint32_t clu__tasks_per_busy_machine(const struct clu_machine *machine)
+{
+    return clu_tasks_per_busy_machine(machine->capacity.cpu_millis, machine->capacity.memory_bytes);
+}
+
+uint32_t clu__task_rank(const struct clu_task *task)
+{
+    uint32_t before = 0;
+
+    for (struct clu_task *other = RB_PREV(clu_tasks, NULL, (struct clu_task *)task);
+         other && other->job == task->job; other = RB_PREV(clu_tasks, NULL, other))
+        before++;
+    return before;
+}
+
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task)
 {
     struct clu_machine *machine;

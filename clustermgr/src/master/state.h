@@ -15,6 +15,7 @@
 #include "clustermgr/per_machine.h"
 #include "consensus/log.h"
 #include "pb.h"
+#include "scaling/saturation.h"
 #include "schedule.h"
 
 enum {
@@ -84,7 +85,8 @@ struct clu_machine {
     int64_t heard_at;   /* on the leader's clock (leases.c); 0: not since it began to lead */
     struct clu_clock clock;
     struct clu_probed probed;
-    enum clu_fault degraded; /* a copy of what the names say */
+    enum clu_fault degraded;      /* a copy of what the names say */
+    struct clu_machine_load load; /* last reported; not part of the state */
 };
 struct clu_task {
     RB_ENTRY(clu_task) entry; /* in its machine */
@@ -98,6 +100,7 @@ struct clu_task {
     uint32_t restarts;
     int64_t pid, since_us;
     uint64_t cpu_millis_used, memory_bytes_used; /* last reported; not part of the state */
+    struct clu_thread thread;                    /* likewise */
     struct { /* the leader's: how long this placement may take to become healthy (switch.c) */
         uint64_t incarnation;
         int64_t until;
@@ -113,6 +116,7 @@ struct clu_job {
     struct clu_history history;
     /* the leader's, not part of the state (autoscaler.c) */
     uint64_t loads[CLU_LOOKS];
+    uint32_t needs[CLU_LOOKS]; /* clu_saturation_need at the same looks */
     int64_t look_at;
     /* These only save work, and are not part of the state. */
     bool settled;           /* the scheduler has nothing to decide about it */
@@ -212,6 +216,9 @@ struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, ui
 /* The feature level that the names hold. */
 uint32_t clu__state_level(const struct clu_state *state);
 uint32_t clu__tasks_per_machine(uint32_t level, const struct clu_machine *machine);
+uint32_t clu__tasks_per_busy_machine(const struct clu_machine *machine);
+/* How many earlier tasks of its job are on the machine of a placed task. */
+uint32_t clu__task_rank(const struct clu_task *task);
 /* Whether a task waits, without harm, for a machine that the cell does not have: its job wants one
  * for each task, and every open machine has one. Or autoscaling added it, and it has no place. */
 bool clu__task_for_later(const struct clu_state *state, const struct clu_task *task);
