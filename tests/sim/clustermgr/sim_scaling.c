@@ -199,7 +199,10 @@ STORY(faults_and_upgrades_pause_scaling, world.broken = "user")
     submit("system", "owner: strata, tasks: 4, spread: machine");
     SAME(state_after(60), "active");
     world.broken = "system";
-    SAME(state_after(2), "paused, because task system/0 is not healthy");
+    world.busy = world.starved = 700; /* overload is no fault */
+    SAME(state_after(5), "active");
+    world.busy = 0;
+    SAME(state_after(10), "paused, because task system/0 is not healthy");
     world.broken = "slow";
     SAME(state_after(10), "paused, until the cluster has been healthy for 15 s");
     submit("slow", "owner: strata");

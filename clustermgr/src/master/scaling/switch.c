@@ -73,6 +73,13 @@ static const char *task_cause(struct watcher *watcher, struct clu_task *task)
         task->start.until = 0;
     if (task->generation != task->job->generation)
         return "is being updated";
+    /* An overloaded task misses health checks, and scaling is its remedy. One that only spins is
+     * killed by its agent. A change of the load is no command, so it takes a timed look. */
+    if (!task->healthy && task->state == CLU_TASK(RUNNING)) {
+        watcher->look_at = MIN(watcher->look_at, now + CLU_USAGE_MS * CH_MS);
+        if (clu_thread_saturated(task->thread, true))
+            return NULL;
+    }
     if (now >= task->start.until)
         return task->healthy ? NULL : "is not healthy";
     watcher->look_at = MIN(watcher->look_at, task->start.until);
