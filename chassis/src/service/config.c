@@ -78,6 +78,12 @@ static void put_number(struct base_buf *out, enum ch_config_type type, int64_t v
         base_buf_printf(out, "%" PRId64, value);
 }
 
+/* An integer whose default is `auto` holds -1 for that. */
+static bool has_auto(const struct ch_config_key *key)
+{
+    return key->type == CH_CONFIG_INT && key->fallback && strcmp(key->fallback, "auto") == 0;
+}
+
 void ch__config_value(const struct ch_config_key *key, const void *config, struct base_buf *out)
 {
     const void *field = (const char *)config + key->offset;
@@ -85,6 +91,8 @@ void ch__config_value(const struct ch_config_key *key, const void *config, struc
         base_buf_put_str(out, *(char *const *)field ? *(char *const *)field : "");
     else if (key->type == CH_CONFIG_BOOL)
         base_buf_put_str(out, *(const bool *)field ? "true" : "false");
+    else if (has_auto(key) && *(const int64_t *)field < 0)
+        base_buf_put_str(out, "auto");
     else
         put_number(out, key->type, *(const int64_t *)field);
 }
@@ -120,6 +128,10 @@ struct base_status ch__config_value_set(const struct ch_config_key *key, void *c
         good = bool_parse(text, field);
         break;
     case CH_CONFIG_INT:
+        if (has_auto(key) && strcmp(text, "auto") == 0) {
+            *(int64_t *)field = -1;
+            return BASE_STATUS_OK;
+        }
         good = int_parse(text, &number);
         break;
     case CH_CONFIG_SIZE:
