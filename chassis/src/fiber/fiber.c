@@ -123,6 +123,8 @@ static void slice_end(struct ch_loop *loop, struct ch_fiber *fiber)
     if (fiber->context)
         fiber->context->trace.cpu_ns += slice;
     (fiber->payer ? fiber->payer : &loop->system)->busy_ns += slice;
+    loop->fibers_ns += slice;
+    loop->writing_ns += fiber->writing ? slice : 0;
     loop->slice_start = now;
 }
 
@@ -360,8 +362,10 @@ struct base_status ch_gate_spawn_inherit(struct ch_gate *gate, const char *name,
 {
     const struct ch_fiber *parent = ch_fiber_current();
     BASE_TRY(ch_fiber_start(gate, name, fn, arg, ch_context_current()));
-    if (parent && parent->env == gate->env)
+    if (parent && parent->env == gate->env) {
         gate->fibers->payer = parent->payer; /* the newest fiber is its gate's first */
+        gate->fibers->writing = parent->writing;
+    }
     return BASE_STATUS_OK;
 }
 

@@ -57,6 +57,7 @@ struct ch_fiber {
     struct ch__payer *payer;      /* NULL: the system */
     struct ch_wait_node *waiting; /* NULL: running or ready */
     bool cancelled, finished;
+    bool writing;     /* see ch_thread_load_writes */
     uint32_t no_wait; /* depth of no-wait sections */
     uint32_t mutexes; /* held; asserted 0 at the end */
     void *fake_stack; /* ASan */
@@ -75,6 +76,7 @@ struct ch_loop {
     uint64_t switches;
     ch_time slice_start;
     struct ch__payer system;
+    uint64_t fibers_ns, writing_ns; /* for which all fibers had the loop, and the writing ones */
     struct ch_wait_list background; /* fibers that gave way (ch_yield_background) */
     ch_time background_due;         /* then one of them runs, whatever else is ready */
     bool turned;                    /* by ch_loop_run_ready; the simulator has its own way */

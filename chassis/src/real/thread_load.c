@@ -6,11 +6,11 @@
 #include "chassis/scaling.h"
 #include "env/env_int.h"
 #include "fiber/clock.h"
+#include "fiber/loop.h"
 #include "proc.h"
 
 struct window {
-    ch_time begun; /* 0: no window has begun */
-    struct ch_loop_times times;
+    struct ch_load_mark begun;
     struct ch_thread_load load; /* of the window before */
 };
 
@@ -27,23 +27,39 @@ static struct window *window_of(struct ch_env *env)
     return ch__env_ext(env, CH_EXT_THREAD_LOAD, sizeof(struct window), free);
 }
 
+/* A fiber's time on the loop includes waits for a core, so it only divides the CPU time. */
+struct ch_thread_load ch_thread_load_since(struct ch_env *env, struct ch_load_mark *mark)
+{
+    if (env->simulated)
+        return window_of(env)->load;
+    struct ch_loop_times times = ch_loop_times(env);
+    struct ch_load_mark old = *mark;
+    struct ch_thread_load load = { 0 };
+    *mark = (struct ch_load_mark){ ch_now(env), times.busy_ns, times.starved_ns,
+                                   env->loop->fibers_ns, env->loop->writing_ns };
+    if (!old.at || mark->at == old.at)
+        return load;
+    float length = (float)(mark->at - old.at);
+    load.busy = (float)(mark->busy_ns - old.busy_ns) / length;
+    /* The time waited is 0 while /proc cannot be read. */
+    if (old.starved_ns && mark->starved_ns > old.starved_ns)
+        load.starved = (float)(mark->starved_ns - old.starved_ns) / length;
+    load.writing = load.busy * (float)(mark->writing_ns - old.writing_ns) /
+                   (float)(mark->fibers_ns - old.fibers_ns + 1);
+    return load;
+}
+
 struct ch_thread_load ch_thread_load(struct ch_env *env)
 {
     struct window *window = window_of(env);
-    ch_time now = ch_now(env), length = now - window->begun;
-    if (env->simulated || (window->begun && length < CH_S))
-        return window->load;
-    struct ch_loop_times times = ch_loop_times(env);
-    /* The time waited is 0 while /proc cannot be read. */
-    bool waited = window->times.starved_ns && times.starved_ns > window->times.starved_ns;
-    if (window->begun)
-        window->load = (struct ch_thread_load){
-            (float)(times.busy_ns - window->times.busy_ns) / (float)length,
-            waited ? (float)(times.starved_ns - window->times.starved_ns) / (float)length : 0
-        };
-    window->begun = now;
-    window->times = times;
+    if (!window->begun.at || ch_now(env) - window->begun.at >= CH_S)
+        window->load = ch_thread_load_since(env, &window->begun);
     return window->load;
+}
+
+void ch_thread_load_writes(void)
+{
+    ch_fiber_current()->writing = true;
 }
 
 void ch_thread_load_simulate(struct ch_env *env, struct ch_thread_load load)

@@ -122,7 +122,9 @@ struct ch_account *ch_account_current(void)
 
 void ch_account_enter(struct ch_account *account)
 {
-    ch_fiber_current()->payer = (struct ch__payer *)account;
+    struct ch_fiber *fiber = ch_fiber_current();
+    fiber->payer = (struct ch__payer *)account;
+    fiber->writing = account && account == ch__usage_of(fiber->env)->writers;
 }
 
 const char *ch_tenant_project(void)
