@@ -2,6 +2,9 @@
  * way. */
 #include <stdlib.h>
 
+#include "chassis/naming.h"
+#include "chassis/scaling.h"
+#include "chassis/version.h"
 #include "groups.h"
 
 static const char *const eager[] = { "--spread-commits=50", "--spread-every=4s", NULL };
@@ -90,6 +93,63 @@ Test(balance, nothing_spreads_on_one_txserver)
 {
     /* More shards would only cost it more. */
     run(alone, 1, eager);
+}
+
+static struct ch_env *server_envs[3];
+
+static void note_env(struct ch_env *started, const struct world_server *server)
+{
+    server_envs[server - server->world->servers] = started;
+}
+
+static CH_WAITS void set_scaling(const char *state)
+{
+    struct ch_naming *names = world_naming(world, 0);
+    OK(ch_name_set(names, "/local/scaling/state", base_bytes_str(state), CH_NAME_ANY, false, soon(),
+                   NULL));
+    ch_naming_free(names);
+}
+
+/* Returns whether the database is sharded after twelve more periods of load. */
+static CH_WAITS bool shards_under_load(void)
+{
+    load("abcdefghijklmnopqrstuvwxyz", 3 * CH_S);
+    const char *text = leaders();
+    return times(text, text[0]) < 26;
+}
+
+static void saturated(void *arg)
+{
+    CH_FIBER_ENTRY();
+    bool automatic = !world->extra[1];
+    world_raise_level(world);
+    rest(20 * CH_S);
+    struct ch_env *leader = server_envs[leaders()[0] - '0'];
+    ch_thread_load_simulate(leader, (struct ch_thread_load){ 0.1f, 0.8f, 0.09f });
+    cr_assert_not(shards_under_load());
+    set_scaling(CH_SCALING_ACTIVE);
+    cr_assert_eq(shards_under_load(), automatic);
+    set_scaling("a machine is down");
+    ch_thread_load_simulate(leader, (struct ch_thread_load){ 0 });
+    rest(12 * CH_S);
+    cr_assert_eq(probes("two quiet shards merge"), 0);
+    set_scaling(CH_SCALING_ACTIVE);
+    cr_assert_not(shards_under_load());
+}
+
+Test(balance, saturation_moves_groups_only_while_scaling_is_active)
+{
+    world_stamp = CH_STAMP_MARK "6 test";
+    world_on_start = note_env;
+    run(saturated, 3, (const char *const[]){ "--spread-every=250ms", NULL });
+}
+
+Test(balance, an_explicit_number_of_commits_wins_over_saturation)
+{
+    world_stamp = CH_STAMP_MARK "6 test";
+    world_on_start = note_env;
+    run(saturated, 3,
+        (const char *const[]){ "--spread-every=250ms", "--spread-commits=5000", NULL });
 }
 
 static void run_hog(void *value)

@@ -114,7 +114,6 @@ static txn__map *balanced(bool counting_up, uint32_t voters)
     struct txn__sample sample = { 0 };
     struct dice dice = { 4 };
     txn__survey *surveys[2];
-    const char *why;
     for (uint32_t i = 0; i < 2; i++) {
         surveys[i] = TXN__MESSAGE(&arena, SurveyReply, survey_reply);
         surveys[i]->shard = i;
@@ -128,7 +127,7 @@ static txn__map *balanced(bool counting_up, uint32_t voters)
     surveys[0]->groups = BASE_NEW_ARRAY(&arena, ProtobufCBinaryData, sample.count);
     for (size_t i = 0; i < sample.count; i++)
         surveys[0]->groups[surveys[0]->n_groups++] = ch_data_of(base_buf_bytes(&sample.groups[i]));
-    txn__map *next = txn__balance(&arena, txn__map_first(&arena, 0, "z"), surveys, 2, 10000, &why);
+    txn__map *next = txn__balance(&arena, txn__map_first(&arena, 0, "z"), surveys, 2, 10000).next;
     txn__sample_free(&sample);
     return next;
 }

@@ -1,5 +1,6 @@
 /* handlers.c: the service strata.txlayer.v1.TxLayer. Each operation of a message has its own
  * outcome. The RPC fails as a whole only when the message itself is invalid. */
+#include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "chassis/version.h"
 #include "memory/database.h"
@@ -255,6 +256,7 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
         leads[i] = txn__lead_of(server, request->ops[i]->database, request->ops[i]->to, arena,
                                 &answer->results[i]->outcome);
     }
+    ch_thread_load_writes();
     txn__guesses_check(leads, ops, count, deadline, arena);
     for (size_t i = 0; i < count; i++)
         if (leads[i])

@@ -6,6 +6,7 @@
 
 #include "chassis/sim.h"
 #include "chassis/trace.h"
+#include "server.h"
 
 enum {
     LITTLE_BYTES = 1 << 20,
@@ -94,8 +95,14 @@ void txn__lane_count(struct txn__lead *lead, const struct txn__logged *txn)
     lane->unapplied_bulk_rows += txn__bulk_rows(lead, txn);
     if (!lead->ready || !txn->write_count || !txn->writes[0].group.len)
         return;
+    struct txn__work work = txn__work_of(txn);
     lane->load.commits++;
-    if (2 * lane->last_load.commits > (uint64_t)lead->shard->config->spread_commits)
+    lane->load.work.all += work.all;
+    lane->load.work.movable += work.movable;
+    lead->shard->server->work += work.all;
+    if (lane->last_load.notable)
+        txn__sample_add_work(&lane->load.groups, txn, work.all);
+    else if (2 * lane->last_load.commits > txn__balancer_commits(lead->shard->config))
         txn__sample_add(&lane->load.groups, txn->writes[0].group);
 }
 

@@ -36,6 +36,9 @@ struct txn__claim {
 /* The commits of a period. */
 struct txn__load {
     uint64_t commits;
+    struct txn__work work;
+    float writing; /* the share of the thread's time that they took; set at the end */
+    bool notable;  /* by txn__balance_notable; set at the end */
     struct txn__sample groups;
     bool mixed; /* the map has changed in it */
 };
@@ -50,6 +53,7 @@ struct txn__lane {
     size_t queue_bytes, unapplied_bytes;
     size_t unapplied_bulk_rows;
     struct txn__load load, last_load; /* the last one's commits are those of a second */
+    struct txn__trend trend;
 
     /* Not NULL: the database is spread, or about to be. Then the lane lives as long as its lead.
      * Any other may be gone after a wait. */
@@ -187,6 +191,8 @@ struct base_status txn__recent_await(struct txn__lane *lane, uint64_t timestamp,
 /* ---- spread/resolver.c, spread/balancer.c ---- */
 struct base_status txn__resolver_start(struct txn__lead *lead) BASE_MUST_CHECK;
 struct base_status txn__balancer_start(struct txn__lead *lead) BASE_MUST_CHECK;
+/* The commits a second at which groups move, where the time for writes does not decide. */
+uint64_t txn__balancer_commits(const struct txn__config *config);
 void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
                           struct base_arena *arena, txn__survey *survey);
 /* The zone to which this shard's leader must follow a spread database, or NULL. */

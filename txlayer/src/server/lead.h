@@ -194,6 +194,12 @@ struct txn__lead {
     uint64_t commits_of[TXN__ZONES_MAX];
     struct ch_cond commit_cond; /* the committer has work, or a stamper */
 
+    struct {              /* the balancer's last period */
+        uint64_t commits; /* a second, in this shard */
+        float busy, starved;
+        bool wants_shard;
+    } period;
+
     struct txn__collected *collected; /* the databases that horizons.c knows, by name */
     bool sweeps;                      /* the data table takes no horizons */
 

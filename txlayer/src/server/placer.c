@@ -6,6 +6,7 @@
 #include <limits.h>
 
 #include "chassis/log.h"
+#include "chassis/scaling.h"
 #include "chassis/trouble.h"
 #include "server.h"
 #include "strata/txlayer/v1/placement.strata.h"
@@ -302,6 +303,9 @@ static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
     struct base_arena *arena = ch_call_arena(call);
     Strata__Txlayer__V1__ListShardsReply *answer = CH_MESSAGE(
         arena, Strata__Txlayer__V1__ListShardsReply, strata__txlayer__v1__list_shards_reply);
+    struct ch_thread_load load = ch_thread_load(server->env);
+    answer->busy = load.busy;
+    answer->starved = load.starved;
     answer->shards = server->shard_count;
     answer->servers = server->plans.own.servers;
     answer->settled = txn__has_joined_all(server);
@@ -315,6 +319,9 @@ static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
         con_log_look(server->shards[i]->log, &view);
         kept->reads = server->shards[i]->reads_a_second;
         kept->shard = i;
+        const struct txn__lead *lead = server->shards[i]->lead;
+        kept->commits = lead ? lead->period.commits : 0;
+        kept->wants_shard = lead && lead->period.wants_shard;
         zones_tell(server->shards[i], arena, kept);
         if (leader_of(&view))
             kept->leader = ch_data_str(base_arena_strdup(arena, leader_of(&view)));

@@ -45,12 +45,13 @@ static const struct ch_config_key keys[] = {
     { "count-rows", CH_CONFIG_INT, offsetof(struct txn__config, count_rows), "1000",
       "rows that a count reads itself, before it lets the tabletservers count the rest", 1,
       TXN__PAGE_ROWS },
-    { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "5000",
+    { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "auto",
       "commits a second that a database may make in one shard before some of its entity groups "
-      "move to another shard; 0: they never move",
+      "move to another shard; 0: they never move; auto: when writes saturate its leader, or at "
+      "5000 without automatic scaling",
       0, INT32_MAX, true },
     { "spread-every", CH_CONFIG_DURATION, offsetof(struct txn__config, spread_every), "10s",
-      "period over which the rate for --spread-commits is measured", 100 * CH_MS, 600 * CH_S,
+      "period over which the load for --spread-commits is measured", 100 * CH_MS, 600 * CH_S,
       true },
     { "follower-reads", CH_CONFIG_BOOL, offsetof(struct txn__config, follower_reads), "true",
       "let a shard's followers serve reads while its leader is busy", 0, 0, true },
@@ -107,6 +108,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
     server->env = how->env;
     server->config = config;
     server->rpc = how->server;
+    server->cell = base_arena_strdup(&server->arena, how->common->cell);
     server->data_dir = base_arena_strdup(&server->arena, how->common->data_dir);
     txn__metrics_init(how->env, &server->metrics);
     ch_gate_init(&server->gate, how->env, "txn server");

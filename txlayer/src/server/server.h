@@ -30,7 +30,8 @@ struct txn__server {
     struct ch_name_watch *recovered; /* fence.c */
     const char *recovered_name;
     struct ch_gate gate;
-    char *data_dir;
+    uint64_t work; /* for the writes of all its members (spread/balance.h) */
+    char *cell, *data_dir;
     bool has_old_log;         /* old_log.h */
     struct ch_done may_serve; /* the data table exists */
 };

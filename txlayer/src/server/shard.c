@@ -18,6 +18,7 @@
 #include "chassis/usage.h"
 #include "lanes.h"
 #include "memory/database.h"
+#include "server.h"
 
 enum { LOOK_S = 5, LOOKS_WITHOUT_LEADER = 2 };
 
@@ -187,6 +188,7 @@ static CH_WAITS struct base_status take_commits(struct txn__shard *shard, struct
     TAILQ_INSERT_TAIL(&shard->batches, batch, link);
     shard->unwritten = shard->unwritten ? shard->unwritten : batch;
     shard->batched = batch->last;
+    shard->server->work += shard->term ? 0 : txn__work_to_follow(batch->body.len);
     BASE_TRY(take_ids(shard, batch));
     return shard->lead ? txn__lead_take(shard->lead, batch) : BASE_STATUS_OK;
 }

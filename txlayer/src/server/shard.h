@@ -42,7 +42,7 @@ struct txn__config {
     uint64_t log_bytes;                   /* that make a snapshot due */
     uint64_t behind_bytes;                /* that a zone may lack before it has to copy */
     ch_time sweep_every, sweep_behind;
-    int64_t spread_commits; /* a second, beyond which a database is spread; 0: none is */
+    int64_t spread_commits; /* a second, beyond which a database is spread; 0: none; -1: auto */
     ch_time spread_every;
     int64_t count_rows; /* that a count scans before the table counts on */
     bool sweep_off, follower_reads;

@@ -2,7 +2,10 @@
 #include "balance.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "base/codec.h"
+#include "chassis/scaling.h"
 #include "memory/merge.h"
 
 enum {
@@ -69,14 +72,13 @@ static bool divides_lately(const txn__survey *survey, struct base_bytes cut)
     return below > 0 && below < last;
 }
 
+/* `gap`: the difference between the two txservers, in entries of the sample. */
 static txn__map *relieve(struct base_arena *arena, const txn__map *map, const txn__survey *from,
-                         const txn__survey *to, const char **why)
+                         uint32_t to, size_t gap, const char **why)
 {
     size_t count = from->n_groups, hot = 0;
     if (count < GROUPS_MIN || map->n_ranges + 2 > TXN__RANGES_MAX)
         return NULL;
-    /* The difference between the two txservers, in commits of the sample. */
-    size_t gap = (from->all_commits - to->all_commits) * count / from->commits;
     ProtobufCBinaryData *sorted = base_arena_memdup(arena, from->groups, count * sizeof(*sorted));
     qsort(sorted, count, sizeof(*sorted), order_groups);
     struct base_bytes middle = ch_bytes_of(sorted[count / 2]);
@@ -87,54 +89,217 @@ static txn__map *relieve(struct base_arena *arena, const txn__map *map, const tx
         return hot + count / WORTH_SHARE > gap
                    ? NULL
                    : txn__map_move(arena, map, middle, txn__place(arena, middle, false, true),
-                                   from->shard, to->shard);
+                                   from->shard, to);
     }
     size_t moving = (gap < count ? gap : count) / 2;
     if (moving < count / WORTH_SHARE || !divides_lately(from, ch_bytes_of(sorted[count - moving])))
         return NULL;
     *why = "a busy shard gives groups away";
     return txn__map_move(arena, map, ch_bytes_of(sorted[count - moving]), BASE_BYTES_EMPTY,
-                         from->shard, to->shard);
+                         from->shard, to);
+}
+
+static float commits_of(const txn__survey *survey)
+{
+    return (float)survey->commits;
 }
 
 /* Groups go to an earlier owner, so in the end to the first shard, where commits are cheapest. */
-static txn__map *merge(struct base_arena *arena, const txn__map *map, txn__survey *const *surveys,
-                       uint64_t busy)
+static struct txn__advice merge(struct base_arena *arena, const txn__map *map,
+                                txn__survey *const *surveys, float (*load_of)(const txn__survey *),
+                                float limit)
 {
     for (size_t from = map->n_owners - 1; from > 0; from--)
-        for (size_t to = 0; to < from; to++)
-            if ((surveys[from]->commits + surveys[to]->commits) * MERGE_SHARE < busy &&
-                can_take(surveys[to], surveys[from]) &&
-                txn__map_has_groups(map, surveys[from]->shard) &&
-                (to == 0 || txn__map_has_groups(map, surveys[to]->shard)))
-                return txn__map_move(arena, map, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY,
-                                     surveys[from]->shard, surveys[to]->shard);
-    return NULL;
+        for (size_t to = 0; to < from; to++) {
+            if (load_of(surveys[from]) + load_of(surveys[to]) >= limit ||
+                !can_take(surveys[to], surveys[from]) ||
+                !txn__map_has_groups(map, surveys[from]->shard) ||
+                (to > 0 && !txn__map_has_groups(map, surveys[to]->shard)))
+                continue;
+            txn__map *next = txn__map_move(arena, map, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY,
+                                           surveys[from]->shard, surveys[to]->shard);
+            if (next->n_ranges == 1 && to == 0)
+                next->saturated_at = 0;
+            return (struct txn__advice){ next, "two quiet shards merge", surveys[from],
+                                         surveys[to] };
+        }
+    return (struct txn__advice){ 0 };
 }
 
-txn__map *txn__balance(struct base_arena *arena, const txn__map *map, txn__survey *const *surveys,
-                       size_t count, uint64_t busy, const char **why)
+struct txn__advice txn__balance(struct base_arena *arena, const txn__map *map,
+                                txn__survey *const *surveys, size_t count, uint64_t busy)
 {
-    txn__map *next = NULL;
-    uint64_t most = busy;
+    struct txn__advice best = { 0 };
     for (size_t i = 0; i < map->n_owners; i++) {
-        const char *reason;
-        if (!surveys[i]->measured)
-            return NULL;
-        txn__map *relieved =
-            surveys[i]->commits <= most
-                ? NULL
-                : relieve(arena, map, surveys[i], idlest(surveys, count, surveys[i]), &reason);
-        if (!relieved)
+        const txn__survey *from = surveys[i];
+        if (!from->measured)
+            return (struct txn__advice){ 0 };
+        if (from->commits <= (best.next ? best.from->commits : busy))
             continue;
-        next = relieved;
-        most = surveys[i]->commits;
-        *why = reason;
+        struct txn__advice one = { .from = from, .to = idlest(surveys, count, from) };
+        size_t gap = (from->all_commits - one.to->all_commits) * from->n_groups / from->commits;
+        one.next = relieve(arena, map, from, one.to->shard, gap, &one.why);
+        if (one.next)
+            best = one;
     }
-    if (next)
-        return next;
-    *why = "two quiet shards merge";
-    return merge(arena, map, surveys, busy);
+    return best.next ? best : merge(arena, map, surveys, commits_of, (float)busy / MERGE_SHARE);
+}
+
+/* ---- by time ---- */
+
+/* Shares of a thread's time, with its waits for a core. */
+static const float SATURATED = 0.7f, WRITES_MIN = 0.35f, STARVED_LITTLE = 0.35f;
+static const float ROOM = 0.75f; /* a helper's load, as a share of the saturated thread's */
+static const float MOVABLE_MIN = 0.5f;
+/* On a machine that others fill, even a thread with next to no work waits most of the time. */
+static const float STRETCH_MAX = 16;
+enum { SATURATED_PERIODS = 6, RELIEVABLE_PERIODS = 3, LASTING_PERIODS = 30, QUIET_SHARE = 3 };
+
+/* The time for writes, with their part of the waits for a core. */
+static float stretched(float busy, float starved, float writing)
+{
+    return busy > 0 ? writing * MIN(1 + starved / busy, STRETCH_MAX) : 0;
+}
+
+bool txn__balance_notable(float busy, float starved, float writing)
+{
+    return stretched(busy, starved, writing) >= WRITES_MIN / 2;
+}
+
+static float pressure_of(const txn__survey *survey)
+{
+    return stretched(survey->busy, survey->starved, survey->writing);
+}
+
+static float writing_of(const txn__survey *survey)
+{
+    return survey->writing;
+}
+
+static float full_of(const txn__survey *survey)
+{
+    return survey->busy + survey->starved;
+}
+
+/* Whether `to` is another txserver, and has other cores if `from` lacks those. */
+static bool is_apart(struct base_arena *arena, const txn__survey *to, const txn__survey *from)
+{
+    return to->address.len && !base_bytes_eq(ch_bytes_of(to->leader), ch_bytes_of(from->leader)) &&
+           ((from->busy >= SATURATED && from->starved < from->busy / 8) ||
+            !ch_share_cores(base_bytes_cstr(arena, ch_bytes_of(to->address)),
+                            base_bytes_cstr(arena, ch_bytes_of(from->address))));
+}
+
+/* A thread with little work has a lower load even on a full machine. But there it waits longer for
+ * each second that it runs. */
+static bool has_room(const txn__survey *to, const txn__survey *from)
+{
+    return full_of(to) < ROOM * full_of(from) &&
+           (to->starved < STARVED_LITTLE || to->starved * from->busy < from->starved * to->busy);
+}
+
+static bool is_first_of_leader(txn__survey *const *surveys, size_t index, const txn__survey *from)
+{
+    for (size_t i = 0; i < index; i++)
+        if (base_bytes_eq(ch_bytes_of(surveys[i]->leader), ch_bytes_of(surveys[index]->leader)) &&
+            can_take(surveys[i], from))
+            return false;
+    return true;
+}
+
+static struct txn__advice relieve_saturated(struct base_arena *arena, const txn__map *map,
+                                            txn__survey *const *surveys, size_t count,
+                                            unsigned servers, const txn__survey *from)
+{
+    struct txn__advice advice = { .from = from };
+    unsigned leaders = 0, apart = 0;
+    for (size_t i = 0; i < count; i++) {
+        const txn__survey *to = surveys[i];
+        if (!is_first_of_leader(surveys, i, from))
+            continue;
+        leaders++;
+        if (!is_apart(arena, to, from))
+            continue;
+        apart++;
+        if (can_take(to, from) && has_room(to, from) &&
+            (!advice.to || full_of(to) < full_of(advice.to)))
+            advice.to = to;
+    }
+    if (advice.to) {
+        /* Waits for a core end abruptly below a quota, so the CPU times limit the move too. */
+        float gap = MIN((full_of(from) - full_of(advice.to)) / pressure_of(from),
+                        MAX(0, from->writing - advice.to->writing) / from->writing);
+        advice.next = relieve(arena, map, from, advice.to->shard,
+                              (size_t)(gap * (float)from->n_groups), &advice.why);
+    }
+    if (advice.next)
+        advice.next->saturated_at = from->writing;
+    else
+        advice.wants_shard =
+            apart && leaders < servers && count >= from->shard_count &&
+            relieve(arena, map, from, from->shard_count, from->n_groups, &advice.why);
+    return advice;
+}
+
+/* Loads are noisy, so a period that differs undoes only two others. */
+static bool has_lasted(unsigned *periods, bool holds, unsigned enough)
+{
+    *periods = holds ? MIN(*periods + 1, enough) : *periods - MIN(*periods, 2);
+    return *periods == enough;
+}
+
+struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *map,
+                                     txn__survey *const *surveys, size_t count, unsigned servers,
+                                     struct txn__trend *trend)
+{
+    struct txn__advice relief = { 0 };
+    bool saturated = false, stuck = false;
+    for (size_t i = 0; i < map->n_owners; i++) {
+        const txn__survey *from = surveys[i];
+        if (!from->measured || !from->address.len)
+            return (struct txn__advice){ 0 };
+        if (full_of(from) < SATURATED || pressure_of(from) < WRITES_MIN ||
+            from->movable < MOVABLE_MIN)
+            continue;
+        struct txn__advice one = relieve_saturated(arena, map, surveys, count, servers, from);
+        saturated = true;
+        stuck |= one.wants_shard;
+        if (one.next && (!relief.next || pressure_of(from) > pressure_of(relief.from)))
+            relief = one;
+    }
+    /* A move ends the waits for a core that caused it. So only the CPU time shows a lower load. */
+    struct txn__advice merged =
+        map->saturated_at > 0
+            ? merge(arena, map, surveys, writing_of, map->saturated_at / QUIET_SHARE)
+            : merge(arena, map, surveys, pressure_of, WRITES_MIN / QUIET_SHARE);
+    saturated = has_lasted(&trend->saturated, saturated, SATURATED_PERIODS);
+    if (relief.next) /* a shard that was just added gets its chance */
+        trend->stuck = 0;
+    stuck = has_lasted(&trend->stuck, stuck, LASTING_PERIODS);
+    bool quiet = has_lasted(&trend->quiet, merged.next, LASTING_PERIODS);
+    if (has_lasted(&trend->relievable, relief.next, RELIEVABLE_PERIODS) && saturated)
+        return relief;
+    return quiet ? merged : (struct txn__advice){ .wants_shard = stuck };
+}
+
+/* ---- work ---- */
+
+enum { COMMIT_WORK = 24, BYTES_A_WORK = 1024 };
+
+/* A commit of several groups may become a two-phase commit. Each participant then pays more than a
+ * whole commit's fixed cost, and logs its rows twice. So only a large one gains from a move. */
+struct txn__work txn__work_of(const struct txn__logged *txn)
+{
+    uint64_t rows = txn->write_count + txn->bytes / BYTES_A_WORK, all = COMMIT_WORK + rows;
+    for (size_t i = 1; i < txn->write_count; i++)
+        if (!base_bytes_eq(txn->writes[i].group, txn->writes[0].group))
+            return (struct txn__work){ all, MAX(rows * 2 / 3, COMMIT_WORK / 2) - COMMIT_WORK / 2 };
+    return (struct txn__work){ all, all };
+}
+
+uint64_t txn__work_to_follow(size_t bytes)
+{
+    return COMMIT_WORK + 2 * bytes / BYTES_A_WORK;
 }
 
 /* ---- zones ---- */
@@ -199,6 +364,14 @@ void txn__sample_add(struct txn__sample *sample, struct base_bytes group)
     }
     base_buf_clear(&sample->groups[sample->count]);
     base_buf_put_bytes(&sample->groups[sample->count++], group);
+}
+
+void txn__sample_add_work(struct txn__sample *sample, const struct txn__logged *txn, uint64_t work)
+{
+    for (uint64_t i = 0; i < work / COMMIT_WORK; i++) {
+        size_t row = base_hash(&sample->seen, sizeof(sample->seen), 0) % txn->write_count;
+        txn__sample_add(sample, txn->writes[txn->writes[row].group.len ? row : 0].group);
+    }
 }
 
 void txn__sample_free(struct txn__sample *sample)

@@ -3,7 +3,7 @@
  * finds. */
 #include <stdio.h>
 
-#include "chassis/event.h"
+#include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "chassis/version.h"
@@ -12,6 +12,7 @@
 
 enum {
     CANDIDATES = 8, /* shards that are asked whether they have time for more */
+    AUTO_COMMITS = 5000,
     SURVEY_MS = 1000,
     CHANGE_MS = 3000,
     TROUBLE_S = 60, /* for which every period has had a failure */
@@ -25,8 +26,13 @@ static uint64_t a_second(uint64_t count, ch_time period)
     return count * 1000 / (uint64_t)(period / CH_MS + 1);
 }
 
-static void end_period(struct txn__lead *lead, ch_time period)
+/* `work`: that of the whole server in the period. */
+static void end_period(struct txn__lead *lead, ch_time period, struct ch_thread_load thread,
+                       uint64_t work)
 {
+    lead->period.commits = 0;
+    lead->period.busy = thread.busy;
+    lead->period.starved = thread.starved;
     for (struct txn__lane *lane = lead->lanes, *next; lane; lane = next) {
         next = lane->hh.next;
         if (!lane->first_map && !lane->load.commits && !lane->queue_bytes &&
@@ -37,6 +43,11 @@ static void end_period(struct txn__lead *lead, ch_time period)
         txn__sample_free(&lane->last_load.groups);
         lane->last_load = lane->load;
         lane->last_load.commits = a_second(lane->load.commits, period);
+        lane->last_load.writing = thread.writing * (float)lane->load.work.all / (float)(work + 1);
+        lane->last_load.notable =
+            lead->shard->config->spread_commits < 0 &&
+            txn__balance_notable(thread.busy, thread.starved, lane->last_load.writing);
+        lead->period.commits += lane->last_load.commits;
         lane->load = (struct txn__load){ 0 };
     }
     lead->measured = true;
@@ -68,6 +79,12 @@ void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
     survey->measured = lead->measured && !load->mixed;
     survey->commits = load->commits;
     survey->all_commits = lead->server_commits;
+    const char *address = ch_server_address(shard->server->rpc);
+    survey->address = ch_data_of(base_bytes_dup(arena, base_bytes(address, strcspn(address, ","))));
+    survey->busy = lead->period.busy;
+    survey->starved = lead->period.starved;
+    survey->writing = load->writing;
+    survey->movable = (float)load->work.movable / (float)(load->work.all + 1);
     survey->groups = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, load->groups.count);
     for (size_t i = 0; i < load->groups.count; i++)
         survey->groups[survey->n_groups++] =
@@ -116,35 +133,85 @@ static size_t choose_candidates(const struct txn__shard *shard, const txn__map *
     return count;
 }
 
-static txn__map *next_map(const struct txn__lane *lane, const txn__map *map,
-                          txn__survey *const *surveys, size_t count, struct base_arena *arena,
-                          const char **why)
+uint64_t txn__balancer_commits(const struct txn__config *config)
 {
-    const struct txn__shard *shard = lane->lead->shard;
-    txn__map *next = txn__balance_zone(arena, map, surveys, shard->zone);
-    *why = "its leaders follow the first shard's to this zone";
-    if (!next && ch_now(shard->env) - lane->mapped_at >= SETTLE_S * CH_S) {
-        next = txn__balance_settle(arena, map, surveys);
-        *why = "its last move is settled";
-    }
-    if (next || !shard->config->spread_commits)
-        return next;
-    return txn__balance(arena, map, surveys, count, (uint64_t)shard->config->spread_commits, why);
+    return config->spread_commits < 0 ? AUTO_COMMITS : (uint64_t)config->spread_commits;
 }
 
-static CH_WAITS struct base_status tend(struct txn__lane *lane, struct base_arena *arena)
+/* The trend goes on while scaling pauses, so that a new machine is used soon after. */
+static CH_WAITS struct txn__advice advise_by_load(struct txn__lane *lane, const txn__map *map,
+                                                  txn__survey *const *surveys, size_t count,
+                                                  struct base_arena *arena)
+{
+    const struct txn__server *server = lane->lead->shard->server;
+    struct txn__advice by_commits =
+        txn__balance(arena, map, surveys, count, txn__balancer_commits(server->config));
+    if (server->config->spread_commits > 0)
+        return by_commits;
+    /* Few commits may be much work, so their number merges nothing that saturation has divided. */
+    if (map->saturated_at > 0 && by_commits.next && by_commits.from->commits <= AUTO_COMMITS)
+        by_commits.next = NULL;
+    unsigned servers = server->plans.own.servers ? server->plans.own.servers : TXN_PLAN_MEMBERS;
+    struct txn__advice by_time =
+        txn__balance_time(arena, map, surveys, count, servers, &lane->trend);
+    bool matters = by_commits.next || by_time.next || by_time.wants_shard;
+    return matters && ch_cell_level(server->env) >= CH_SCALING_LEVEL &&
+                   ch_scaling_ask(server->holds.naming, server->cell,
+                                  ch_in(server->env, SURVEY_MS * CH_MS))
+               ? by_time
+               : by_commits;
+}
+
+static CH_WAITS struct txn__advice advise(struct txn__lane *lane, const txn__map *map,
+                                          txn__survey *const *surveys, size_t count,
+                                          struct base_arena *arena)
+{
+    const struct txn__shard *shard = lane->lead->shard;
+    struct txn__advice advice = { txn__balance_zone(arena, map, surveys, shard->zone),
+                                  "its leaders follow the first shard's to this zone" };
+    if (!advice.next && ch_now(shard->env) - lane->mapped_at >= SETTLE_S * CH_S)
+        advice = (struct txn__advice){ txn__balance_settle(arena, map, surveys),
+                                       "its last move is settled" };
+    if (advice.next || !shard->config->spread_commits)
+        return advice;
+    return advise_by_load(lane, map, surveys, count, arena);
+}
+
+static void announce(const struct txn__lane *lane, const struct txn__advice *advice)
+{
+    const txn__survey *from = advice->from, *to = advice->to;
+    if (!from) {
+        ch_event(lane->lead->env, CH_LOG_INFO, "database %s: %s; its ranges of entity groups: %zu",
+                 lane->name, advice->why, advice->next->n_ranges);
+        return;
+    }
+    ch_scaling_event(
+        lane->lead->env,
+        "Entity groups of database %s moved from shard %u to shard %u: %s. Its %llu commits a "
+        "second took %.0f %% of a core at %.*s. That thread ran or waited for a core %.0f %% of "
+        "the time, and that of %.*s %.0f %%.",
+        lane->name, from->shard, to->shard, advice->why, (unsigned long long)from->commits,
+        100 * from->writing, BASE_FMT(ch_bytes_of(from->leader)),
+        100 * (from->busy + from->starved), BASE_FMT(ch_bytes_of(to->leader)),
+        100 * (to->busy + to->starved));
+}
+
+static CH_WAITS struct base_status tend(struct txn__lane *lane, struct base_arena *arena,
+                                        bool *wants_shard)
 {
     struct txn__lead *lead = lane->lead;
     struct txn__shard *shard = lead->shard;
-    uint64_t busy = (uint64_t)shard->config->spread_commits;
+    uint64_t busy = txn__balancer_commits(shard->config);
     const txn__map *map = txn__lane_map(lane);
     bool unusual =
         map && (map->n_owners > 1 || !base_bytes_eq_str(ch_bytes_of(map->zone), shard->zone));
-    if (!lane->first || (!unusual && !(busy && lane->last_load.commits > busy)))
+    if (!lane->first ||
+        (!unusual && !lane->last_load.notable && !(busy && lane->last_load.commits > busy))) {
+        lane->trend = (struct txn__trend){ 0 };
         return BASE_STATUS_OK;
+    }
     uint32_t others[CANDIDATES];
     txn__survey **surveys;
-    const char *why;
     size_t count;
     map = map ? txn__map_copy(arena, map) : txn__shard_first_map(shard, lane->database, arena);
     BASE_TRY(txn__survey_all(shard->client, lane->name, map, others,
@@ -152,15 +219,15 @@ static CH_WAITS struct base_status tend(struct txn__lane *lane, struct base_aren
                              ch_in(lead->env, SURVEY_MS * CH_MS), arena, &surveys, &count));
     for (size_t i = 0; i < map->n_owners; i++) /* or an owner that is ahead takes reads for old */
         txn__oracle_learn(&lead->oracle, surveys[i]->timestamp);
-    txn__map *next = next_map(lane, map, surveys, count, arena, &why);
-    if (!next)
+    struct txn__advice advice = advise(lane, map, surveys, count, arena);
+    *wants_shard |= advice.wants_shard;
+    if (!advice.next)
         return BASE_STATUS_OK;
-    BASE_TRY(
-        txn__map_change(shard->client, lane->name, map, next, ch_in(lead->env, CHANGE_MS * CH_MS)));
-    ch_event(lead->env, CH_LOG_INFO, "database %s: %s; its ranges of entity groups: %zu",
-             lane->name, why, next->n_ranges);
+    BASE_TRY(txn__map_change(shard->client, lane->name, map, advice.next,
+                             ch_in(lead->env, CHANGE_MS * CH_MS)));
+    announce(lane, &advice);
     ch_count(shard->metrics->maps, 1);
-    ch_sim_probe(lead->env, why);
+    ch_sim_probe(lead->env, advice.why);
     return BASE_STATUS_OK;
 }
 
@@ -168,10 +235,11 @@ static CH_WAITS struct base_status tend(struct txn__lane *lane, struct base_aren
 static CH_WAITS struct base_status tend_all(struct txn__lead *lead)
 {
     struct base_status failure = BASE_STATUS_OK;
+    bool wants_shard = false;
     for (struct txn__lane *lane = lead->lanes;
          lane && !lead->closed && ch_cell_level(lead->env) >= 2; lane = lane->hh.next) {
         struct base_arena arena = { 0 };
-        struct base_status status = tend(lane, &arena);
+        struct base_status status = tend(lane, &arena, &wants_shard);
         base_arena_free(&arena);
         if (!base_failed(status))
             continue;
@@ -180,6 +248,7 @@ static CH_WAITS struct base_status tend_all(struct txn__lead *lead)
         if (!lead->closed)
             ch_info(lead->env, "%s", base_status_text(&failure));
     }
+    lead->period.wants_shard = wants_shard;
     return failure;
 }
 
@@ -189,14 +258,18 @@ static void run_balancer(void *arg)
     CH_FIBER_ENTRY();
     struct txn__lead *lead = arg;
     const struct txn__shard *shard = lead->shard;
-    uint64_t commits = shard->metrics->commits->value;
+    uint64_t commits = shard->metrics->commits->value, work = shard->server->work;
+    struct ch_load_mark mark = { 0 };
+    ch_thread_load_since(lead->env, &mark);
     ch_time begun = ch_now(lead->env), well = begun;
     char trouble[32];
     snprintf(trouble, sizeof(trouble), "balancing of shard %u", shard->index);
     while (!lead->closed &&
            ch_sleep_until(lead->env, begun + shard->config->spread_every) != CH_CANCELLED) {
         ch_time period = ch_now(lead->env) - begun;
-        end_period(lead, period);
+        end_period(lead, period, ch_thread_load_since(lead->env, &mark),
+                   shard->server->work - work);
+        work = shard->server->work;
         lead->server_commits = a_second(shard->metrics->commits->value - commits, period);
         commits = shard->metrics->commits->value;
         begun += period;
