@@ -302,6 +302,9 @@ static const struct ch_config_key keys[] = {
                    "2s", "interval between rounds of balancing"),
     CH_CONFIG_LIVE(tab_master_config, balance_bytes, "balance-bytes", CH_CONFIG_SIZE, "1GiB",
                    "difference between two servers' data at which a tablet moves"),
+    CH_CONFIG_LIVE(tab_master_config, server_bytes, "tabletserver-bytes", CH_CONFIG_SIZE, "8GiB",
+                   "stored data for which automatic scaling runs one tabletserver; 0: the data "
+                   "does not count"),
     CH_CONFIG_LIVE(tab_master_config, merge_after, "merge-after", CH_CONFIG_DURATION, "600s",
                    "idle time after which small adjacent tablets merge; 0s: never"),
     CH_CONFIG_LIVE(tab_master_config, keep_initial_splits, "keep-initial-splits",

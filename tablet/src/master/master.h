@@ -14,7 +14,7 @@ enum { TAB_PASS_S = 5 }; /* between two passes, when nothing happens */
 
 struct tab_master_config {
     bool balance;
-    uint64_t balance_bytes;
+    uint64_t balance_bytes, server_bytes;
     int64_t balance_interval, merge_after, keep_initial_splits, sweep_interval; /* ns */
     int64_t keep_deleted_tables;                                                /* ns */
     int64_t project_tables, project_tablets;                                    /* master_quota.h */
@@ -75,7 +75,11 @@ struct tab_master {
     struct base_buf locks;  /* the servers' locks as text, when the logs were last listed */
     struct tab_move *moves;
     bool balancing, sweeping, has_redo;
-    ch_time measured; /* from then on the servers' figures show the last step by load */
+    ch_time measured;     /* from then on the servers' figures show the last step by load */
+    ch_time events_until; /* each event of a move adds to it, which limits their rate */
+    unsigned untold_moves;
+    bool knows_wanted; /* the name service has `wanted_servers` */
+    unsigned wanted_servers;
     ch_time next_sweep;
     unsigned failed_sweeps;
 };
@@ -128,6 +132,7 @@ void tab_master_tables_changed(struct tab_master *master, bool maybe_later);
 
 /* ---- after a pass that found every tablet served; each begins its work if that is due ---- */
 void tab_master_balance(struct tab_master *master) CH_WAITS;
+void tab_master_want_servers(struct tab_master *master) CH_WAITS;
 void tab_master_sweep(struct tab_master *master, struct tab_live *live, size_t count) CH_WAITS;
 void tab_master_sweep_within(struct tab_master *master, ch_time ns);
 

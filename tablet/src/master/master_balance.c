@@ -2,8 +2,10 @@
  * A round has one step, and one more for every 16 servers. No server takes part in two of them.
  * ListHotTablets shows the figures that they rest on. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/log.h"
+#include "chassis/scaling.h"
 #include "chassis/version.h"
 #include "master/admin/master_resource.h"
 #include "placing/plan.h"
@@ -11,6 +13,7 @@
 
 enum { MEASURE_INTERVALS = 5, REST_INTERVALS = 30, HOT_PAGE = 1000 };
 enum { SERVERS_A_STEP = 16, STEPS_MAX = 32 };
+enum { EVENTS_AT_ONCE = 8, EVENT_EVERY_S = 600, NAMES_MS = 500 };
 static const float HOT = 0.01f;
 
 struct task { /* a plan that outlives the atlas */
@@ -19,6 +22,8 @@ struct task { /* a plan that outlives the atlas */
     enum tab_step step;
     const char *why;
     bool by_load;
+    bool scaling;      /* as in the rules */
+    const char *event; /* of a move that relieves a server */
     struct base_bytes table_name;
     struct tab_location tablet, other; /* other: the next tablet, or only the server to move to */
 };
@@ -27,6 +32,7 @@ struct round {
     struct tab_master *master;
     struct task tasks[STEPS_MAX];
     size_t count;
+    bool scaling;
 };
 
 static struct tab_location location_of(const struct tab_host *host, const struct tab_seen *seen,
@@ -68,6 +74,23 @@ static struct ch_counter *counter_of(struct ch_env *env, enum tab_step step)
     return ch_counter(env, "strata_tabletmaster_merges_total", "", "Merges of cold tablets");
 }
 
+/* A process keeps few events, and moves must not displace those of faults. */
+static void announce(struct tab_master *master, const char *event, struct base_arena *arena)
+{
+    ch_time now = ch_now(master->env),
+            until = MAX(master->events_until, now) + EVENT_EVERY_S * CH_S;
+    if (until - now > EVENTS_AT_ONCE * (EVENT_EVERY_S * CH_S)) {
+        master->untold_moves++;
+        return;
+    }
+    if (master->untold_moves)
+        event = base_arena_printf(arena, "%s The log has %u more such moves since the last event.",
+                                  event, master->untold_moves);
+    ch_scaling_event(master->env, "%s", event);
+    master->events_until = until;
+    master->untold_moves = 0;
+}
+
 static CH_WAITS struct base_status do_task(void *tasks, size_t index)
 {
     static const char *const steps[] = {
@@ -80,10 +103,15 @@ static CH_WAITS struct base_status do_task(void *tasks, size_t index)
     ch_info(master->env, "%s of tablet %llx of %.*s (%s): %s", steps[task->step],
             (unsigned long long)task->tablet.tablet, BASE_FMT(task->table_name), task->why,
             base_failed(status) ? base_status_text(&status) : "done");
-    ch_count(counter_of(master->env, task->step), base_status_drop(status) == BASE_OK);
-    /* After a failure too, so that the other tablets get their turn. */
-    tab_atlas_rest(&master->atlas, task->tablet.tablet,
-                   ch_in(master->env, REST_INTERVALS * interval));
+    bool done = base_status_drop(status) == BASE_OK;
+    ch_count(counter_of(master->env, task->step), done);
+    if (done && task->event)
+        announce(master, task->event, &task->arena);
+    /* After a failure too, so that the other tablets get their turn. A starving server may have to
+     * split the half that it keeps again. */
+    if (!(done && task->scaling && task->step == TAB_SPLIT))
+        tab_atlas_rest(&master->atlas, task->tablet.tablet,
+                       ch_in(master->env, REST_INTERVALS * interval));
     if (task->by_load)
         master->measured = ch_in(master->env, MEASURE_INTERVALS * interval);
     return BASE_STATUS_OK;
@@ -108,7 +136,7 @@ static void round_fiber(void *arg)
     tab_master_poke(master);
 }
 
-static struct tab_plan plan_next(struct tab_master *master)
+static struct tab_plan plan_next(struct tab_master *master, bool scaling)
 {
     const struct tab_master_config *config = master->config;
     uint64_t *kept = base_calloc(master->tables.count + 1, sizeof(*kept));
@@ -117,7 +145,8 @@ static struct tab_plan plan_next(struct tab_master *master)
                                     .may_reshape = ch_cell_level(master->env) >= 2,
                                     .cold_for = config->merge_after,
                                     .slack_bytes = config->balance_bytes,
-                                    .kept = kept };
+                                    .kept = kept,
+                                    .scaling = scaling };
     int64_t young_us = ch_wall_us(master->env) - config->keep_initial_splits / CH_US;
     for (size_t i = 0; i < master->tables.count; i++)
         if (master->tables.all[i]->presplit_us > young_us)
@@ -127,11 +156,24 @@ static struct tab_plan plan_next(struct tab_master *master)
     return plan;
 }
 
+static const char *describe_move(const struct tab_plan *plan, struct task *task)
+{
+    const struct tab_host *from = plan->tablet->host, *to = plan->to;
+    return base_arena_printf(&task->arena,
+                             "A tablet of %.*s moved from tabletserver/%.*s to tabletserver/%.*s, "
+                             "because their threads ran or waited for a core "
+                             "%.0f %% and %.0f %% of the time. The tablet took %.0f %% of a core.",
+                             BASE_FMT(task->table_name), (int)strcspn(from->server, "@"),
+                             from->server, (int)strcspn(to->server, "@"), to->server,
+                             100 * (from->busy + from->starved), 100 * (to->busy + to->starved),
+                             100 * plan->tablet->report.load);
+}
+
 /* False: there is nothing more to do. */
 static bool add_task(struct round *round)
 {
     struct tab_master *master = round->master;
-    struct tab_plan plan = plan_next(master);
+    struct tab_plan plan = plan_next(master, round->scaling);
     if (plan.step == TAB_STAY)
         return false;
     struct task *task = &round->tasks[round->count++];
@@ -139,6 +181,9 @@ static bool add_task(struct round *round)
     task->table_name =
         base_bytes_dup(&task->arena, tab_tables_name(&master->tables, plan.tablet->report.table));
     task->tablet = location_of(plan.tablet->host, plan.tablet, &task->arena);
+    task->scaling = round->scaling;
+    if (plan.step == TAB_MOVE && plan.relieves)
+        task->event = describe_move(&plan, task);
     plan.tablet->host->engaged = true;
     if (plan.step != TAB_SPLIT) {
         struct tab_host *other = plan.next ? plan.next->host : plan.to;
@@ -155,6 +200,9 @@ void tab_master_balance(struct tab_master *master)
     struct round *round = base_calloc(1, sizeof(*round));
     round->master = master;
     master->balancing = true;
+    round->scaling =
+        tab_plan_starves(&master->atlas) &&
+        ch_scaling_ask(master->naming, master->cell, ch_in(master->env, NAMES_MS * CH_MS));
     for (struct tab_host *host = master->atlas.hosts; host; host = host->next)
         host->engaged = false;
     while (round->count < STEPS_MAX && round->count <= master->atlas.host_count / SERVERS_A_STEP &&

@@ -491,8 +491,10 @@ static CH_WAITS bool one_pass(struct tab_master *master)
     }
     if (clean)
         tab_master_remove_logs(master);
-    if (clean && all_report && !master->dead)
+    if (clean && all_report && !master->dead) {
         tab_master_balance(master);
+        tab_master_want_servers(master);
+    }
     if (clean && ch_lock_held(master->lock))
         tab_master_sweep(master, pass.live, pass.live_count);
     tell(master, pass.failed, &status);

@@ -7,13 +7,17 @@
 #include "metadata/metadata_key.h"
 
 static const float BUSY = 0.8f, ROOM = 0.5f, DOOR_FULL = 0.6f, STARVED = 0.1f, RELIEF_MIN = 0.005f;
+/* A starving loop is so full, and runs for at least so long. Its helper has at most these shares of
+ * the two figures. */
+static const float STARVING = 0.5f, STARVING_BUSY = 0.02f, HELPER_FULL = 0.85f, HELPER_BUSY = 0.5f;
 /* Seconds of a loop that it takes to pass a request on: a low and a high guess. */
 static const float HOP_LOW = 100e-6f, HOP_HIGH = 200e-6f;
 enum {
     DOOR_PER_S = 50, /* fewer requests are not worth a move */
     DOOR_SLACKS = 4, /* a door takes tablets up to so many slack_bytes more, and keeps twice that */
     TABLETS_A_SLACK = 64,
-    MERGED_PARTS = 4
+    MERGED_PARTS = 4,
+    SERVERS_MAX = 100000
 };
 
 struct view {
@@ -22,14 +26,24 @@ struct view {
     struct tab_host *lightest, *heaviest;
 };
 
+static float busy_at_least(const struct tab_host *host)
+{
+    return MIN(host->busy, host->busy_before);
+}
+
+static float busy_at_most(const struct tab_host *host)
+{
+    return MAX(host->busy, host->busy_before);
+}
+
 static float full_at_least(const struct tab_host *host)
 {
-    return MIN(host->busy, host->busy_before) + host->starved;
+    return busy_at_least(host) + host->starved;
 }
 
 static float full_at_most(const struct tab_host *host)
 {
-    return MAX(host->busy, host->busy_before) + host->starved;
+    return busy_at_most(host) + host->starved;
 }
 
 static uint64_t tablet_weight(const struct view *view, const struct tab_seen *tablet)
@@ -76,13 +90,12 @@ static float relief_of(const struct tab_seen *tablet)
     return report->load - report->direct * MIN(each, HOP_HIGH);
 }
 
-static struct tab_plan relieve(const struct view *view, const struct tab_host *busy)
+/* `gap`: the difference between the two servers' loads. */
+static struct tab_plan shed(const struct view *view, const struct tab_host *busy,
+                            struct tab_host *to, float gap)
 {
-    struct tab_host *to = helper_of(view, busy);
     const struct tab_seen *fits = NULL, *hot = NULL;
-    if (!to)
-        return (struct tab_plan){ TAB_STAY };
-    float most = (MIN(full_at_least(busy), 1) - full_at_most(to)) * 2 / 3;
+    float most = gap * 2 / 3;
     for (size_t i = 0; i < busy->count; i++) {
         const struct tab_seen *tablet = busy->tablets[i];
         float relief = relief_of(tablet);
@@ -95,7 +108,44 @@ static struct tab_plan relieve(const struct view *view, const struct tab_host *b
     }
     if (hot && view->rules->may_reshape && relief_of(fits) < most / 4)
         return (struct tab_plan){ TAB_SPLIT, "load", hot, .by_load = true };
-    return (struct tab_plan){ fits ? TAB_MOVE : TAB_STAY, "load", fits, to, .by_load = true };
+    return (struct tab_plan){
+        fits ? TAB_MOVE : TAB_STAY, "load", fits, to, .by_load = true, .relieves = true
+    };
+}
+
+static struct tab_plan relieve(const struct view *view, const struct tab_host *busy)
+{
+    struct tab_host *to = full_at_least(busy) >= BUSY ? helper_of(view, busy) : NULL;
+    return to ? shed(view, busy, to, MIN(full_at_least(busy), 1) - full_at_most(to))
+              : (struct tab_plan){ TAB_STAY };
+}
+
+static bool starves(const struct tab_host *host)
+{
+    return host->starved >= STARVED && busy_at_least(host) >= STARVING_BUSY &&
+           full_at_least(host) >= (host->starved > host->busy ? STARVING : BUSY);
+}
+
+bool tab_plan_starves(const struct tab_atlas *atlas)
+{
+    for (const struct tab_host *host = atlas->hosts; host; host = host->next)
+        if (starves(host))
+            return true;
+    return false;
+}
+
+/* The waits for a core follow a tablet to its next small machine. So they only choose the helper,
+ * and each move brings the two servers' CPU times closer, which no later move undoes. */
+static struct tab_plan relieve_starving(const struct view *view, const struct tab_host *busy)
+{
+    struct tab_host *to = NULL;
+    for (struct tab_host *host = view->atlas->hosts; host; host = host->next)
+        if (!host->engaged && !share_cores(busy, host) &&
+            busy_at_most(host) <= HELPER_BUSY * busy_at_least(busy) &&
+            full_at_most(host) <= (to ? full_at_most(to) : HELPER_FULL * full_at_least(busy)))
+            to = host;
+    return to ? shed(view, busy, to, busy_at_least(busy) - busy_at_most(to))
+              : (struct tab_plan){ TAB_STAY };
 }
 
 /* ---- door ---- */
@@ -189,8 +239,9 @@ struct tab_plan tab_plan_next(const struct tab_atlas *atlas, const struct tab_pl
             view.lightest = host;
         if (!view.heaviest || weight(&view, host) > weight(&view, view.heaviest))
             view.heaviest = host;
-        if (!plan.step && rules->measured && full_at_least(host) >= BUSY)
-            plan = relieve(&view, host);
+        if (!plan.step && rules->measured)
+            plan = rules->scaling && starves(host) ? relieve_starving(&view, host)
+                                                   : relieve(&view, host);
     }
     if (!view.lightest)
         return plan;
@@ -199,4 +250,14 @@ struct tab_plan tab_plan_next(const struct tab_atlas *atlas, const struct tab_pl
     if (!plan.step && rules->may_reshape && rules->cold_for)
         plan = merge(&view);
     return plan.step ? plan : even_out(&view);
+}
+
+/* Compactions can halve the size of the same data, so the number falls only beyond that. */
+unsigned tab_plan_servers(uint64_t bytes, uint64_t server_bytes, unsigned before)
+{
+    if (!server_bytes)
+        return 0;
+    uint64_t least = howmany(bytes, server_bytes), most = howmany(2 * bytes, server_bytes);
+    uint64_t servers = MAX(least, MIN(before, most));
+    return servers > 1 ? (unsigned)MIN(servers, SERVERS_MAX) : 0;
 }

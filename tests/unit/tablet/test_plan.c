@@ -15,6 +15,7 @@ struct world {
     float cost, starved; /* seconds a request; of host 0 */
     bool door;           /* all requests come to host 0 */
     bool one_computer, divisible;
+    bool small; /* all hosts have CPU quotas, and other work */
 };
 
 static Strata__Tablet__V1__ReportReply report_of(const struct world *world, int host,
@@ -40,6 +41,8 @@ static Strata__Tablet__V1__ReportReply report_of(const struct world *world, int 
             report.passed[report.n_passed++] = base_arena_memdup(arena, &passed, sizeof(passed));
         report.busy += world->tablets[i].host == host ? tablet.load : direct * 150e-6f;
     }
+    if (world->small)
+        report.starved = report.busy > 0.03f ? 0.75f : 0.4f;
     report.busy_before = report.busy;
     return report;
 }
@@ -59,9 +62,11 @@ static enum tab_step step(struct world *world)
     }
     tab_atlas_order(&atlas);
     tab_atlas_learn_doors(&atlas, atlas.hosts, &reports[0]);
-    struct tab_plan plan = tab_plan_next(
-        &atlas,
-        &(struct tab_plan_rules){ .measured = true, .may_reshape = true, .slack_bytes = 1 << 30 });
+    struct tab_plan plan =
+        tab_plan_next(&atlas, &(struct tab_plan_rules){ .measured = true,
+                                                        .may_reshape = true,
+                                                        .slack_bytes = 1 << 30,
+                                                        .scaling = world->small });
     if (plan.step == TAB_MOVE)
         world->tablets[plan.tablet->report.id].host = atoi(plan.to->server);
     tab_atlas_free(&atlas);
@@ -115,4 +120,34 @@ Test(plan, no_steady_load_makes_tablets_flap)
             cr_assert_lt(moves, 2 * TABLETS, "seed %u", seed);
     }
     cr_assert_gt(all, 2000);
+}
+
+Test(plan, starved_servers_share_their_load_and_come_to_rest)
+{
+    struct world world = { { { 0, 900 } }, .cost = 100e-6f, .small = true };
+    cr_assert_eq(step(&world), TAB_STAY, "the tablet would starve its next server too");
+    world.divisible = true;
+    cr_assert_eq(step(&world), TAB_SPLIT);
+    world.one_computer = true;
+    cr_assert_eq(step(&world), TAB_STAY);
+    for (unsigned seed = 1; seed <= 200; seed++) {
+        unsigned state = seed, used = 0;
+        world = (struct world){ .cost = 100e-6f, .small = true };
+        for (int i = 0; i < 8; i++)
+            world.tablets[i].requests = (float)(100 + rand_r(&state) % 100);
+        for (int moves = 0; step(&world) == TAB_MOVE; moves++)
+            cr_assert_lt(moves, 8, "seed %u", seed);
+        for (int i = 0; i < 8; i++)
+            used |= 1u << world.tablets[i].host;
+        cr_assert_eq(used, 7, "seed %u", seed);
+    }
+}
+
+Test(plan, servers_follow_the_data_but_not_its_compactions)
+{
+    static const unsigned steps[][2] = { { 0, 0 },  { 8, 0 },  { 9, 2 },  { 5, 2 }, { 40, 5 },
+                                         { 20, 5 }, { 16, 4 }, { 32, 4 }, { 4, 0 } };
+    for (size_t i = 1; i < sizeof(steps) / sizeof(steps[0]); i++)
+        cr_assert_eq(tab_plan_servers(steps[i][0], 8, steps[i - 1][1]), steps[i][1], "step %zu", i);
+    cr_assert_eq(tab_plan_servers(40, 0, 5), 0);
 }

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "chassis/naming.h"
+#include "chassis/scaling.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "story.h"
 
@@ -61,6 +63,7 @@ static CH_WAITS void hot_then_cold(void)
     cr_assert(PLANNED("splits") == 1 && PLANNED("moves") == 1);
     cr_assert_lt(abs(atoi(base_bytes_cstr(&arena, ch_bytes_of(halves[0]->end))) - 50), 20);
     cr_assert_neq(server_of(halves[0]), server_of(halves[1]));
+    cr_assert(strstr(ch_event_get(cell->masters[0].env, 0)->text, CH_SCALING_EVENT "A tablet"));
 
     Google__Bigtable__Admin__V2__ListHotTabletsResponse *hot =
         hot_tablets(CELL_INSTANCE "/clusters/c");
@@ -181,4 +184,32 @@ static CH_WAITS void gaps(void)
 Test(balance, a_move_a_split_and_a_merge_cost_a_client_under_200_ms)
 {
     story_run(gaps, 1, FLAGS("--memtable-bytes=768KiB"), FLAGS("--balance=false"));
+}
+
+static CH_WAITS struct ch_name_entry wanted_later(void)
+{
+    struct ch_naming *naming = cell_naming(cell);
+    struct ch_name_entry entry = { 0 };
+    pass_time(12 * CH_S);
+    base_status_drop(ch_name_get(naming, "/local/scaling/wants/tabletserver", ch_in(env, CH_S),
+                                 &arena, &entry));
+    ch_naming_free(naming);
+    return entry;
+}
+
+static CH_WAITS void wants(void)
+{
+    cr_assert_eq(wanted_later().version, 0);
+    write_batch(0, 2000, 1);
+    cr_assert_not(base_failed(split_at(1000))); /* which writes the rows to a file */
+    struct ch_name_entry entry = wanted_later();
+    cr_assert_geq(atoi(base_bytes_cstr(&arena, entry.value)), 2);
+    cr_assert_eq(wanted_later().version, entry.version);
+    make_presplit(2);
+    cr_assert_eq(wanted_later().version, 0);
+}
+
+Test(balance, the_master_asks_for_servers_only_when_the_data_changes)
+{
+    story_run(wants, 1, NULL, FLAGS("--tabletserver-bytes=4KiB"));
 }
