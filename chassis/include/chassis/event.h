@@ -2,7 +2,8 @@
  *
  * An event is logged like any line. The process also keeps its last CH_EVENTS_MAX in memory, where
  * `strata events` and the console fetch them. So a process that outlives the event should tell of
- * it: the agent says that a task has died. No waits. */
+ * it: the agent says that a task has died. Scaling decisions (scaling.h) and other events each
+ * have a claim to half of the places, so neither kind pushes the other out. No waits. */
 #ifndef CHASSIS_EVENT_H
 #define CHASSIS_EVENT_H
 
@@ -11,7 +12,7 @@
 
 #include "chassis/log.h"
 
-enum { CH_EVENTS_MAX = 64, CH_EVENT_TEXT_MAX = 700 };
+enum { CH_EVENTS_MAX = 128, CH_EVENT_TEXT_MAX = 700 };
 
 void ch_event_at(struct ch_env *env, enum ch_log_level level, const char *file, int line,
                  const char *fmt, ...) BASE_PRINTF(5, 6);

@@ -3,6 +3,7 @@
 
 #include "chassis/event.h"
 #include "chassis/heat.h"
+#include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "test.h"
@@ -126,4 +127,23 @@ static int events(struct ch_env *env, void *arg)
 Test(event, the_newest_are_kept_and_a_trouble_makes_two)
 {
     simulate(events);
+}
+
+static int decisions(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    ch_scaling_event(env, "first");
+    for (int i = 0; i < 1000; i++)
+        ch_event(env, CH_LOG_INFO, "%d", i);
+    cr_assert_str_eq(ch_event_get(env, CH_EVENTS_MAX - 1)->text, "scaling: first");
+    for (int i = 0; i < 1000; i++)
+        ch_scaling_event(env, "%d", i);
+    cr_assert_str_eq(ch_event_get(env, 0)->text, "scaling: 999");
+    cr_assert_str_eq(ch_event_get(env, CH_EVENTS_MAX / 2)->text, "999");
+    return 0;
+}
+
+Test(events, decisions_and_other_events_do_not_push_each_other_out)
+{
+    simulate(decisions);
 }
