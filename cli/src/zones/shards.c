@@ -86,11 +86,11 @@ static void candidate_add(struct cli_group *shard, size_t index, const struct cl
         shard->members[shard->count - 1].address = "";
 }
 
-size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
+static CH_WAITS size_t groups_ask(struct cli *cli, const struct cli_txserver *servers,
+                                  size_t server_count, struct cli_group **shards)
 {
     static const CON_PB(GetGroupReply) nothing = STRATA__CONSENSUS__V1__GET_GROUP_REPLY__INIT;
-    struct cli_txserver *servers;
-    size_t server_count = cli_txservers_ask(cli, &servers), known = 0;
+    size_t known = 0;
 
     for (size_t i = 0; i < server_count; i++)
         if (servers[i].told && servers[i].told->shards > known &&
@@ -112,6 +112,14 @@ size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
             shard->told = &nothing;
     }
     return most;
+}
+
+size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
+{
+    struct cli_txserver *servers;
+    size_t count = cli_txservers_ask(cli, &servers);
+
+    return groups_ask(cli, servers, count, shards);
 }
 
 const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size_t count,
@@ -206,19 +214,50 @@ static const char *others_text(struct cli *cli, const struct cli_group *shard,
     return *all ? all : "-";
 }
 
+struct load {
+    uint64_t commits, reads; /* a second, of all members */
+    bool known;              /* the leader reports load, which one of 1.3.0 does not */
+};
+
+static void load_add(struct load *loads, size_t count, const struct cli_txserver *server)
+{
+    for (size_t i = 0; server->told && i < server->told->n_kept; i++) {
+        const Strata__Txlayer__V1__KeptShard *kept = server->told->kept[i];
+
+        if (kept->shard >= count)
+            continue;
+        loads[kept->shard].commits += kept->commits;
+        loads[kept->shard].reads += kept->reads;
+        loads[kept->shard].known |=
+            server->told->busy > 0 &&
+            base_bytes_eq_str(ch_bytes_of(kept->leader), server->task.target);
+    }
+}
+
+static const char *rate_text(struct cli *cli, uint64_t rate, bool known)
+{
+    return rate || known ? base_arena_printf(&cli->arena, "%" PRIu64, rate) : "-";
+}
+
+/* Scripts count the columns, so a new one goes last. */
 static CH_WAITS int show(struct cli *cli)
 {
-    static const char *const heads[] = { "SHARD", "LEADER", "MACHINE",
-                                         "TERM",  "LOG",    "OTHER MEMBERS" };
+    static const char *const heads[] = { "SHARD", "LEADER",        "MACHINE",   "TERM",
+                                         "LOG",   "OTHER MEMBERS", "COMMITS/S", "READS/S" };
     struct cli_group *shards;
     struct cli_table table;
-    size_t count = cli_shards_ask(cli, &shards);
+    struct cli_txserver *servers;
+    size_t server_count = cli_txservers_ask(cli, &servers);
+    size_t count = groups_ask(cli, servers, server_count, &shards);
+    struct load *loads = BASE_NEW_ARRAY(&cli->arena, struct load, count);
 
     if (count == 0) {
         fprintf(stderr, "strata: no txserver answers; strata status shows what runs\n");
         return CLI_FAILED;
     }
-    cli_table_init(&table, &cli->arena, 6, heads);
+    for (size_t i = 0; i < server_count; i++)
+        load_add(loads, count, &servers[i]);
+    cli_table_init(&table, &cli->arena, 8, heads);
     for (size_t i = 0; i < count; i++) {
         const struct cli_member *leader = cli_group_leader(&shards[i]);
         const char *cells[] = {
@@ -228,6 +267,8 @@ static CH_WAITS int show(struct cli *cli)
             base_arena_printf(&cli->arena, "%" PRIu64, shards[i].told->term),
             base_arena_printf(&cli->arena, "%" PRIu64, shards[i].told->last),
             others_text(cli, &shards[i], leader),
+            rate_text(cli, loads[i].commits, loads[i].known),
+            rate_text(cli, loads[i].reads, loads[i].known),
         };
 
         cli_table_row(&table, cells);
