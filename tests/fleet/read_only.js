@@ -103,7 +103,7 @@ async function main() {
     `${dir}/config/strata/contexts/prod/admin`], { stdio: 'inherit', env: { ...process.env, NODE_PATH: `${__dirname}/../clients/node_modules`, NODE_NO_WARNINGS: 1 } }));
   await check('its console shows the cluster, and refuses changes and data', async () => {
     const ask = await consoleStart('--context', 'prod');
-    for (const method of ['Health/GetStatus', 'Health/ListEvents', 'Figures/GetMap', 'Usage/GetUsage', 'Operations/GetBackups', 'Operations/GetUpgrade', 'Data/ListDatabases',
+    for (const method of ['Health/GetStatus', 'Health/ListEvents', 'Health/GetScaling', 'Figures/GetMap', 'Usage/GetUsage', 'Operations/GetBackups', 'Operations/GetUpgrade', 'Data/ListDatabases',
       'Data/ListTables', 'Traces/ListTraces']) assert.match(await ask(`strata.console.v1.${method}`, /Map|Traces/.test(method) ? { seconds: 60 } : {}), /^200 (?![^]*(is read-only|PLANTED))/);
     for (const method of CHANGING) assert.match(await ask(method), /^403 [^]*this console is read-only/, method);
     assert.match(await ask(...LOOKUP), /^403 [^]*may not read users' data/);

@@ -40,7 +40,7 @@ static const struct service {
     { "strata.console.v1.Data", "ListDatabases ListTables FindTables GetTableStats",
       "BrowseRows RunSql" },
     { "strata.console.v1.Figures", "GetFigures GetMap" },
-    { "strata.console.v1.Health", "GetStatus ListEvents GetHeat" },
+    { "strata.console.v1.Health", "GetStatus ListEvents GetHeat GetScaling" },
     { "strata.console.v1.Operations", "GetBackups GetUpgrade GetLog", "ListOperations" },
     { "strata.console.v1.Queries", "ListQueries" },
     { "strata.console.v1.Traces", "ListTraces GetTrace" },

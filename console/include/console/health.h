@@ -27,7 +27,7 @@ CONSOLE_PB(Status) *
 /* "the disk of m2 is 71 % full, and will be full in 9 days" */
 const char *console_forecast_text(const CONSOLE_PB(Forecast) * forecast, struct base_arena *arena);
 
-/* These two fail when no clustermaster answers. They leave out other processes that do not. */
+/* These three fail when no clustermaster answers. They leave out other processes that do not. */
 struct base_status console_list_events(struct console_cell *cell,
                                        const CONSOLE_PB(ListEventsRequest) * request,
                                        struct base_arena *arena,
@@ -36,6 +36,10 @@ struct base_status console_get_heat(struct console_cell *cell,
                                     const CONSOLE_PB(GetHeatRequest) * request,
                                     struct base_arena *arena,
                                     CONSOLE_PB(GetHeatReply) * *reply) CH_WAITS;
+struct base_status console_get_scaling(struct console_cell *cell,
+                                       const CONSOLE_PB(GetScalingRequest) * request,
+                                       struct base_arena *arena,
+                                       CONSOLE_PB(Scaling) * *reply) CH_WAITS;
 
 typedef Strata__Blockstore__V1__GetStatusReply console_blocks;
 /* The leading blockmaster's word on disks and replicas. NULL: none answers. */

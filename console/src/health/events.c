@@ -1,7 +1,7 @@
 /* events.c: the events of all processes (chassis/event.h) in one list. */
 #include <stdlib.h>
 
-#include "chassis/log.h"
+#include "chassis/scaling.h"
 #include "evidence.h"
 
 enum { EVENTS_USUAL = 50, EVENTS_MAX = 1000 };
@@ -27,6 +27,16 @@ static CONSOLE_PB(Event) *
     return event;
 }
 
+/* Removes the prefix of a scaling decision. False: the event is none. */
+static bool decision_unwrap(PROCESS_PB(Event) * event)
+{
+    if (!base_bytes_starts_with(ch_bytes_of(event->text), BASE_BYTES_LIT(CH_SCALING_EVENT)))
+        return false;
+    event->text.data += strlen(CH_SCALING_EVENT);
+    event->text.len -= strlen(CH_SCALING_EVENT);
+    return true;
+}
+
 struct base_status console_list_events(struct console_cell *cell,
                                        const CONSOLE_PB(ListEventsRequest) * request,
                                        struct base_arena *arena,
@@ -45,10 +55,12 @@ struct base_status console_list_events(struct console_cell *cell,
     out->events = BASE_NEW_ARRAY(arena, CONSOLE_PB(Event) *, count);
     for (size_t i = 0; i < census.count; i++)
         for (size_t k = 0; told[i] && k < told[i]->n_events; k++)
-            out->events[out->n_events++] =
-                event_of(told[i]->events[k], census.processes[i].name, arena);
-    qsort(out->events, count, sizeof(*out->events), newest_first);
-    out->n_events = MIN(count, request->limit ? MIN(request->limit, EVENTS_MAX) : EVENTS_USUAL);
+            if (!request->scaling || decision_unwrap(told[i]->events[k]))
+                out->events[out->n_events++] =
+                    event_of(told[i]->events[k], census.processes[i].name, arena);
+    qsort(out->events, out->n_events, sizeof(*out->events), newest_first);
+    out->n_events =
+        MIN(out->n_events, request->limit ? MIN(request->limit, EVENTS_MAX) : EVENTS_USUAL);
     *reply = out;
     return BASE_STATUS_OK;
 }

@@ -30,6 +30,7 @@ static const ch_time QUERY_PATIENCE = 20 * CH_S;
     X(health, GetStatus, console_get_status)                 \
     X(health, ListEvents, console_list_events)               \
     X(health, GetHeat, console_get_heat)                     \
+    X(health, GetScaling, console_get_scaling)               \
     X(data, ListDatabases, console_list_databases)           \
     X(data, ListTables, console_list_tables)                 \
     X(data, FindTables, console_find_tables)                 \

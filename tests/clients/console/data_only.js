@@ -16,7 +16,7 @@ module.exports = async () => {
     await check('with --data-only the server refuses logs, metrics and the control of tasks', async () => {
       const call = method => fetch(`${url}/api/strata.${method}`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' });
       for (const method of ['console.v1.Operations/GetLog', 'console.v1.Operations/RestartTask', 'console.v1.Health/GetStatus', 'console.v1.Traces/ListTraces',
-        'clustermgr.v1.Cell/SetMachine', 'clustermgr.v1.Cell/ListTasks']) assert.strictEqual((await call(method)).status, 403, method);
+        'console.v1.Health/GetScaling', 'clustermgr.v1.Cell/SetMachine', 'clustermgr.v1.Cell/ListTasks']) assert.strictEqual((await call(method)).status, 403, method);
       assert.strictEqual((await fetch(`${url}/targets`)).status, 403);
       const tables = await until('Bigtable has recovered from the deaths before', async () => (await (await call('console.v1.Data/ListTables')).json()).tables);
       assert.deepStrictEqual(tables.map(table => table.name.split('/')[1]), ['shop', 'shop']); // those of bigtable.js, not the cluster's own

@@ -2,7 +2,7 @@
 const { assert } = require('../check');
 const { visit } = require('./browser');
 
-const PAGES = ['/health', '/map', '/machines', '/machines/*', '/tasks/*', '/performance', '/performance/heat', '/traces', '/traces/*',
+const PAGES = ['/health', '/map', '/machines', '/machines/*', '/tasks/*', '/performance', '/performance/heat', '/performance/scaling', '/traces', '/traces/*',
   '/queries', '/queries/* project database', '/data', '/data/indexes', '/data/rows', '/data/sql', '/data/tables', '/usage', '/usage/*', '/operations', '/audit'];
 
 // Runs in the browser. A span's summary opens to its parts. The digits of "m2", "txserver/1" and "99.9th" are no number.

@@ -9,6 +9,7 @@ const checkDataOnly = require('./data_only');
 const checkEntities = require('./entities');
 const links = require('./links');
 const load = require('./load');
+const checkScaling = require('./scaling');
 const checkServer = require('./server');
 const { act, at, audit, button, openTab, panel, query, row, shows, withReplies } = require('./tab');
 
@@ -304,6 +305,7 @@ async function main() {
   await figures();
   await at('/health', 'every figure on every page is a link, and each kind of link leads to its parts', () => links.walk(page));
   stop();
+  await checkScaling(page);
   await checkEntities({ page, at, audit, panel, button, shows, withReplies });
   await checkBigtable({ page, at, audit, button, shows, panel });
   await actions();

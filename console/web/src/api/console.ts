@@ -14,6 +14,7 @@ export type Finding = {
   command?: string;
   page?: string;
   consequences?: string[];
+  advice?: string;
 };
 export type Forecast = {
   what: string;
@@ -39,8 +40,26 @@ export type HotKey = { space: string; key: string; reads?: number; writes?: numb
 export type ContendedKey = { space: string; key: string; waits?: number; waitedSeconds?: number; aborts?: number };
 type Heat = { times?: number[]; bands?: HeatBand[]; hottest?: HotKey[]; contended?: ContendedKey[] };
 export const GetStatus: Method<{}, Status> = own('Health/GetStatus');
-export const ListEvents: Method<{ limit: number }, { events?: Event[] }> = own('Health/ListEvents');
+export const ListEvents: Method<{ limit: number; scaling?: boolean }, { events?: Event[] }> = own('Health/ListEvents');
 export const GetHeat: Method<{ seconds: number }, Heat> = own('Health/GetHeat');
+
+type Load = { commits?: number; reads?: number };
+export type Shard = Load & {
+  name: string;
+  leader?: string;
+  members?: { process: string; reads?: number }[];
+  wantsShard?: boolean;
+};
+export type Txserver = Load & {
+  process: string;
+  machine?: string;
+  busy?: number;
+  starved?: number;
+  leads?: number;
+  keeps?: number;
+};
+type Scaling = { state?: string; shards?: Shard[]; txservers?: Txserver[]; silent?: string[] };
+export const GetScaling: Method<{}, Scaling> = own('Health/GetScaling');
 
 export type Column = 'values' | 'p50' | 'p99' | 'p999';
 export type Series = { labels?: Labels } & { [column in Column]?: (number | 'NaN')[] };

@@ -42,7 +42,7 @@ export function Findings({ findings = [] }: { findings?: Finding[] }) {
   });
 }
 
-export function FindingText({ text, cause, command, page, consequences }: Finding) {
+export function FindingText({ text, cause, command, page, consequences, advice }: Finding) {
   const [path] = useLocation();
   const elsewhere = page && `/${page}` !== path;
   const said = (words: string) =>
@@ -52,6 +52,7 @@ export function FindingText({ text, cause, command, page, consequences }: Findin
       <Stack gap={2} flex="1 1 26rem">
         <b>{said(sentence(text))}</b>
         {cause && <div>{said(sentence(cause))}</div>}
+        {advice && <div>{said(`What would help: ${advice}`)}</div>}
         {consequences && <small className="quiet">{said(`As a result: ${consequences.join('; ')}`)}</small>}
       </Stack>
       <Group gap="xs">

@@ -17,6 +17,7 @@ import { HeatPage } from '@/pages/performance/HeatPage';
 import { MetricPage } from '@/pages/performance/MetricPage';
 import { QueriesPage } from '@/pages/performance/QueriesPage';
 import { RequestsPage } from '@/pages/performance/RequestsPage';
+import { ScalingPage } from '@/pages/performance/ScalingPage';
 import { ShapePage } from '@/pages/performance/ShapePage';
 import { TracePage } from '@/pages/performance/TracePage';
 import { TracesPage } from '@/pages/performance/TracesPage';
@@ -56,6 +57,7 @@ export function Routes() {
         </Route>
         <Route path="/performance" component={RequestsPage} />
         <Route path="/performance/heat" component={HeatPage} />
+        <Route path="/performance/scaling" component={ScalingPage} />
         <Route path="/traces" component={TracesPage} />
         <Route path="/traces/:id">{({ id }) => <TracePage id={id} />}</Route>
         <Route path="/queries" component={QueriesPage} />

@@ -4,7 +4,13 @@ import type { ReactNode } from 'react';
 import { Page, TimeRange } from '@/parts/Page';
 import { DATA_ONLY } from '@/paths';
 
-const TABS = { Requests: '/performance', Traces: '/traces', Queries: '/queries', 'Hot keys': '/performance/heat' };
+const TABS = {
+  Requests: '/performance',
+  Traces: '/traces',
+  Queries: '/queries',
+  'Hot keys': '/performance/heat',
+  Scaling: '/performance/scaling',
+};
 
 export const PerformancePage = ({ tools = <TimeRange />, children }: { tools?: ReactNode; children: ReactNode }) => (
   <Page title={DATA_ONLY ? 'Queries' : 'Performance'} tabs={DATA_ONLY ? undefined : TABS} tools={tools}>
