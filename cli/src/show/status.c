@@ -76,6 +76,8 @@ static void message_print(const CONSOLE_PB(Finding) * message)
            BASE_FMT(message->cause));
     for (size_t i = 0; i < message->n_consequences; i++)
         printf("    - %.*s\n", BASE_FMT(message->consequences[i]));
+    if (message->advice.len)
+        printf("    what would help: %.*s\n", BASE_FMT(message->advice));
     printf("    see `%.*s`, or the console's page %.*s\n", BASE_FMT(message->command),
            BASE_FMT(message->page));
     if (message->severity == CONSOLE_SEVERITY(CRITICAL) &&

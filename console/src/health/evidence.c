@@ -5,12 +5,19 @@
 #include "console/figures.h"
 #include "console/operations.h"
 #include "heat.h"
+#include "shards.h"
 #include "strata/consensus/v1/consensus.strata.h"
 #include "strata/txlayer/v1/placement.strata.h"
+#include "txlayer/plan.h"
 
 typedef Strata__Consensus__V1__GetGroupReply group_reply;
 
-enum { MASTER_GROUPS = 2, SHARDS_MAX = 1024, SHARDS_AT_ONCE = 16, OPERATIONS_MAX = 100 };
+enum {
+    MASTER_GROUPS = 2,
+    SHARDS_MAX = TXN_PLAN_SHARDS_MAX,
+    SHARDS_AT_ONCE = 16,
+    OPERATIONS_MAX = 100
+};
 
 static const struct figure {
     const char *metric, *subject, *detail; /* the last two are labels, or NULL */
@@ -31,6 +38,7 @@ static const struct figure {
     [REFUSALS] = { "strata_quota_refused_total", "project", "quota" },
     [COMMITS] = { "strata_txlayer_commits_total" },
     [CONFLICTS] = { "strata_txlayer_aborts_total" },
+    [APPLIED_ROWS] = { "strata_txlayer_applied_rows_total", "process" },
 };
 
 struct inquiry {
@@ -169,10 +177,8 @@ static CH_WAITS void shards_ask(struct inquiry *q)
     shards.lists = (void *)console_ask_all(q->cell, &shards.servers, NULL,
                                            &methods[STRATA__TXLAYER__V1__PLACEMENT__LIST_SHARDS],
                                            &request, q->arena);
-    for (size_t i = 0; i < shards.servers.count; i++)
-        if (shards.lists[i] && shards.lists[i]->shards <= SHARDS_MAX &&
-            shards.lists[i]->shards > shards.count)
-            shards.count = shards.lists[i]->shards;
+    q->seen.shards = console__shards_sum(q->cell->name, &shards.servers, shards.lists, q->arena);
+    shards.count = (uint32_t)q->seen.shards->n_shards;
     const char **zones = BASE_NEW_ARRAY(q->arena, const char *, shards.servers.count);
     for (size_t i = 0; i < shards.servers.count; i++)
         zones[i] = q->cell->name;
@@ -352,12 +358,33 @@ static void restores_ask(void *arg)
         ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE), q->arena, &names, &q->restores));
 }
 
+static void scaling_ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct inquiry *q = arg;
+
+    q->seen.scaling = console__scaling_state(q->cell, q->arena);
+}
+
+static void plan_ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct inquiry *q = arg;
+    struct ch_name_entry entry;
+    struct txn_plan plan;
+    enum base_code code = base_status_drop(
+        ch_name_get(q->cell->naming, base_arena_printf(q->arena, TXN_PLAN_NAME, q->cell->name),
+                    ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE), q->arena, &entry));
+
+    if (code == BASE_OK && txn_plan_parse(base_bytes_cstr(q->arena, entry.value), &plan))
+        q->seen.txservers_fixed = plan.servers > 0;
+}
+
 static CH_WAITS void inquire(struct inquiry *q)
 {
-    static ch_fiber_fn *const questions[] = {
-        troubles_ask, versions_ask, builds_ask, blocks_ask,
-        heat_ask,     backups_ask,  damage_ask, restores_ask
-    };
+    static ch_fiber_fn *const questions[] = { troubles_ask, versions_ask, builds_ask, blocks_ask,
+                                              heat_ask,     backups_ask,  damage_ask, restores_ask,
+                                              scaling_ask,  plan_ask };
     struct ch_gather gather;
 
     ch_gather_init(&gather, "evidence");

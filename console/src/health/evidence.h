@@ -39,6 +39,7 @@ enum console__figure {
     REFUSALS,    /* of a project; detail: the quota */
     COMMITS,
     CONFLICTS,
+    APPLIED_ROWS, /* of a process */
     FIGURES
 };
 struct console__reading {
@@ -82,6 +83,9 @@ struct console__evidence {
     const char *damage_unread; /* why */
     const CONSOLE_PB(GetHeatReply) * heat;
     struct console__readings figures[FIGURES];
+    const CONSOLE_PB(Scaling) * shards; /* see shards.h for both */
+    const char *scaling;
+    bool txservers_fixed; /* an operator has set their number */
 };
 
 /* Pure. The verdict borrows texts from the evidence. */

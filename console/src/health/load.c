@@ -1,5 +1,5 @@
 /* load.c: the rules about speed: slow disks, hot keys, conflicts, projects that use too much, and
- * processes that have no time left. None is critical. */
+ * machines that have no CPU left. None is critical. */
 #include "verdict.h"
 
 enum {
@@ -10,9 +10,7 @@ enum {
     HOT_PERCENT = 20,    /* of its database or table */
     CONFLICTS_A_SECOND = 5,
     CONFLICTS_PERCENT = 20,
-    SATURATED_PERCENT = 90,
     BUSY_PERCENT = 50,
-    STARVED_PERCENT = 25,
     DOMINANT_PERCENT = 50,     /* of all projects' CPU */
     DOMINANT_CORE_PERCENT = 5, /* with less, a project is not why the cell is busy */
 };
@@ -35,10 +33,15 @@ static void syncs_judge(struct verdict *v, const struct console__reading *syncs)
             .under = console__said(v, "machine_degraded", machine));
 }
 
+bool console__is_hot(const CONSOLE_PB(HotKey) * key)
+{
+    return key->reads + WRITE_IN_READS * key->writes >= HOT_READS_A_SECOND &&
+           100 * key->share >= HOT_PERCENT;
+}
+
 static void key_judge(struct verdict *v, const CONSOLE_PB(HotKey) * key)
 {
-    if (key->reads + WRITE_IN_READS * key->writes >= HOT_READS_A_SECOND &&
-        100 * key->share >= HOT_PERCENT)
+    if (console__is_hot(key))
         SAY(v, "hot_key", WARNING, STR(v, key->space),
             TEXT(v, "key %s of %s is hot", STR(v, key->key), STR(v, key->space)),
             TEXT(v,
@@ -118,20 +121,8 @@ static void cpu_judge(struct verdict *v)
     const console__finding *project = console__said(v, "project_dominates", NULL);
     const char *cause =
         project ? TEXT(v, "most of the load is from project %s", STR(v, project->subject))
-                : "the load needs more tasks or machines";
+                : "the load needs more cores or hosts";
 
-    for (size_t i = 0; i < v->seen->figures[LOOP_CPU].count; i++) {
-        const struct console__reading *cpu = &v->seen->figures[LOOP_CPU].at[i];
-        double busy = busy_percent(v, cpu), starved = busy - core_percent(cpu);
-
-        if (busy >= SATURATED_PERCENT)
-            SAY(v, "process_saturated", WARNING, cpu->subject,
-                TEXT(v, "%s is busy %.0f %% of the time", cpu->subject, busy),
-                starved < STARVED_PERCENT
-                    ? cause
-                    : TEXT(v, "it waits for a core %.0f %% of the time", starved),
-                "strata ps", console__page_of(v, cpu->subject));
-    }
     for (size_t i = 0; i < v->seen->figures[MACHINE_CPU].count; i++) {
         const struct console__reading *cpu = &v->seen->figures[MACHINE_CPU].at[i];
         const struct console__reading *millis =
@@ -153,6 +144,7 @@ void console__judge_load(struct verdict *v)
         key_judge(v, v->seen->heat->hottest[i]);
     conflicts_judge(v);
     projects_judge(v);
+    console__judge_threads(v);
     cpu_judge(v);
     for (size_t i = 0; i < v->seen->figures[REFUSALS].count; i++)
         refusals_judge(v, &v->seen->figures[REFUSALS].at[i]);

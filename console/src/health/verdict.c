@@ -19,7 +19,7 @@ static const struct {
     { "machine_down", CRITICAL },
     { "disk_slow" },
     { "conflicts" },
-    { "process_saturated" },
+    { "process_saturated", WARNING },
     { "machine_saturated" },
     { "memory_low" },
     { "hot_key" },
@@ -38,13 +38,15 @@ static console__finding *finding_of(struct verdict *v, struct message message)
     finding->cause = ch_data_str(message.cause);
     finding->command = ch_data_str(message.command);
     finding->page = ch_data_str(message.page);
+    finding->advice = ch_data_str(message.advice ? message.advice : "");
     finding->consequences = BASE_NEW_ARRAY(v->arena, ProtobufCBinaryData, CONSEQUENCES_MAX);
     return finding;
 }
 
 static console__finding *limit_of(struct verdict *v)
 {
-    console__finding *outage = console__outage(v);
+    console__finding *outage = console__outage(v),
+                     *thread = console__said(v, "process_saturated", NULL);
 
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
         console__finding *finding = console__said(v, limits[i].name, NULL);
@@ -54,6 +56,8 @@ static console__finding *limit_of(struct verdict *v)
     }
     if (outage && outage->severity > NOTE)
         return outage;
+    if (thread)
+        return thread;
     return finding_of(v, (struct message){ "workload", NOTE, v->seen->cell, "the workload",
                                            "the cluster has spare capacity", "strata ps",
                                            "performance" });

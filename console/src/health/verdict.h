@@ -6,6 +6,8 @@
 
 typedef CONSOLE_PB(Finding) console__finding;
 
+enum { SATURATED_PERCENT = 90 }; /* of a thread's time, or of a machine's cores */
+
 struct verdict {
     const struct console__evidence *seen;
     struct base_arena *arena;
@@ -14,13 +16,14 @@ struct verdict {
 #define TEXT(v, ...) base_arena_printf((v)->arena, __VA_ARGS__)
 #define STR(v, data) base_bytes_cstr((v)->arena, ch_bytes_of(data))
 
-/* As a Finding. Every text is needed. */
+/* As a Finding. Every text but the advice is needed. */
 struct message {
     const char *name;
     CONSOLE_PB(Severity) severity;
     const char *subject, *text, *cause, *command, *page;
     /* Not NULL: this is a consequence of that one, which gets at least this severity. */
     console__finding *under;
+    const char *advice; /* or NULL */
 };
 /* Adds a message. Beyond a few of one name, the last of them lists the others. */
 void console__say(struct verdict *v, struct message message);
@@ -41,9 +44,11 @@ void console__judge_space(struct verdict *v);   /* space.c: disks and memory, no
 void console__judge_damage(struct verdict *v);  /* damage.c: what a recovery has lost */
 void console__judge_work(struct verdict *v);    /* work.c: troubles, index builds, backups */
 void console__judge_load(struct verdict *v);    /* load.c: slow disks, keys, projects, CPU */
+void console__judge_threads(struct verdict *v); /* threads.c, for load.c: the limiting thread */
 
 /* The message about a machine, link or storage task that has failed. NULL: none has. */
 console__finding *console__outage(const struct verdict *v);
 bool console__is_cut_link(const PROCESS_PB(Trouble) * trouble);
+bool console__is_hot(const CONSOLE_PB(HotKey) * key);
 
 #endif

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "health/evidence.h"
+#include "health/shards.h"
 #include "test.h"
 
 #define TASK(STATE) STRATA__CLUSTERMGR__V1__TASK_STATE__TASK_##STATE
@@ -58,7 +59,7 @@ static void well_cell(size_t count)
             "{'job':'txserver','index':%zu,'machine':'%s','state':3,'healthy':true}", i, name);
         census->processes[i] =
             (struct console_process){ base_arena_printf(&arena, "txserver/%zu", i), "txserver",
-                                      name };
+                                      name, base_arena_printf(&arena, "10.0.0.%zu:1", i) };
         blocks->servers[i] =
             PARSE(blockstore__v1__server_status, "{'machine':'%s','live':true}", name);
         seen.troubles[i] = PARSE(chassis__v1__list_troubles_reply, "{}");
@@ -108,6 +109,8 @@ static const char *verdict(void)
     return text;
 }
 #define EXPECT(wanted) cr_assert(same(verdict(), wanted), "%s", verdict())
+#define LIMIT(field) base_bytes_cstr(&arena, ch_bytes_of(status->limited_by->field))
+#define SAYS(field, part) cr_assert(verdict() && strstr(LIMIT(field), part), "%s", LIMIT(field))
 #define WELL "healthy, workload:"
 
 Test(verdict, a_dead_machine_is_one_message)
@@ -346,11 +349,105 @@ Test(verdict, a_busy_cell_is_healthy_and_names_who_uses_it)
     machine->value = 1.9e9;
     EXPECT(
         "healthy, process_saturated: project_dominates process_saturated machine_saturated quota");
-    cr_assert(is(status->limited_by->cause, "most of the load is from project greedy"));
+    SAYS(cause, "most of the load is from project greedy");
     loop->value = machine->value = 0.2e9;
     figure(LOOP_STARVED, "txserver/0", 0.75e9);
     EXPECT("healthy, process_saturated: project_dominates process_saturated quota");
-    cr_assert(is(status->limited_by->cause, "it waits for a core 75 % of the time"));
+    SAYS(cause, "its thread runs 20 % of the time, and waits for a core 75 %");
+}
+
+Test(verdict, of_many_starved_threads_the_limit_is_the_one_that_runs_longest)
+{
+    well_cell(8);
+    for (size_t i = 0; i < 8; i++) {
+        figure(LOOP_CPU, seen.census.processes[i].name, i == 5 ? 0.15e9 : 0.02e9);
+        figure(LOOP_STARVED, seen.census.processes[i].name, i == 5 ? 0.6e9 : 0.8e9);
+    }
+    EXPECT("healthy, process_saturated: process_saturated");
+    cr_assert(status->limited_by->severity == NOTE);
+    seen.figures[LOOP_STARVED].at[0].value = 0.95e9;
+    SAYS(text, "txserver/5 is busy 75 % of the time on machine m5");
+    cr_assert(status->limited_by->severity == WARNING);
+    SAYS(cause, "7 other threads");
+    SAYS(advice, "give m5 more CPU, or add machines");
+    for (size_t i = 0; i < 8; i++)
+        seen.census.processes[i].address = base_arena_printf(&arena, "127.0.0.%zu:1", i);
+    SAYS(advice, "more machines on this host would share the same cores");
+}
+
+/* txserver/0 leads shard-1, and each member serves `reads`. */
+static void shard_load(int commits, int reads)
+{
+    Strata__Txlayer__V1__ListShardsReply **lists = NEW_ARRAY(seen.census.count);
+
+    for (size_t i = 0; i < seen.census.count; i++)
+        lists[i] = PARSE(txlayer__v1__list_shards_reply,
+                         "{'shards':2,'kept':[{},{'shard':1,'leader':'/c/txserver/0',"
+                         "'commits':%d,'reads':%d}]}",
+                         i ? 0 : commits, reads);
+    seen.shards = console__shards_sum("c", &seen.census, lists, &arena);
+}
+
+Test(verdict, the_advice_for_a_txserver_follows_its_work)
+{
+    well_cell(3);
+    figure(LOOP_CPU, "txserver/0", 0.95e9);
+    shard_load(0, 0); /* 1.3.0 */
+    cr_assert(verdict() && same(LIMIT(cause), "its thread runs 95 % of the time"));
+    shard_load(40, 7000);
+    SAYS(cause, "reads, above all of shard-1 (7000 reads a second)");
+    SAYS(advice, "its 3 members bound the rate");
+    figure(APPLIED_ROWS, "txserver/0", 150000);
+    SAYS(cause, "writes, above all of shard-1 (40 commits a second)");
+    shard_load(4000, 100);
+    seen.heat =
+        PARSE(console__v1__get_heat_reply, "{'hottest':[{'key':'K/1','writes':20,'share':1}]}");
+    SAYS(advice, "add machines, so that more txservers share the entity groups");
+    seen.heat->hottest[0]->writes = 3000;
+    SAYS(advice, "K/1 over more keys; a hot key gains nothing");
+
+    well_cell(1);
+    figure(LOOP_CPU, "txserver/0", 0.95e9);
+    shard_load(0, 7000);
+    SAYS(advice, "add machines on other hosts");
+    seen.census.processes[0].job = "queryserver";
+    seen.census.processes[0].address = "127.0.0.2:1";
+    SAYS(advice, "only one queryserver of a local cluster");
+}
+
+Test(verdict, the_advice_names_what_keeps_the_cluster_from_scaling)
+{
+    well_cell(3);
+    figure(LOOP_CPU, "txserver/0", 0.95e9);
+    seen.scaling = "";
+    SAYS(advice, "strata scaling on");
+    seen.scaling = "off";
+    SAYS(advice, "strata scaling on");
+    seen.scaling = "paused, because an upgrade is not finished";
+    SAYS(advice, "but scaling is paused, because an upgrade");
+    seen.scaling = "active";
+    seen.txservers_fixed = true;
+    SAYS(advice, "strata shards servers auto");
+    seen.census.processes[0].job = "queryserver";
+    cr_assert(verdict() &&
+              same(LIMIT(advice), "add machines, so that more queryservers share the load"));
+}
+
+Test(verdict, shards_are_summed_from_the_members_that_answer)
+{
+    const char *list = "{'shards':3,'kept':[{'leader':'/c/txserver/%d','reads':5},"
+                       "{'shard':1,'leader':'/c2/txserver/0'},{'shard':4000}]}";
+    Strata__Txlayer__V1__ListShardsReply *lists[] = {
+        PARSE(txlayer__v1__list_shards_reply, list, 1), NULL,
+        PARSE(txlayer__v1__list_shards_reply, list, 2)
+    };
+
+    well_cell(3);
+    const CONSOLE_PB(Scaling) *sum = console__shards_sum("c", &seen.census, lists, &arena);
+    cr_assert(sum->n_shards == 3 && sum->n_silent == 1 && is(sum->silent[0], "txserver/1"));
+    cr_assert(is(sum->shards[0]->leader, "txserver/2") && sum->shards[0]->reads == 10);
+    cr_assert(is(sum->shards[1]->leader, "c2/txserver/0") && sum->shards[2]->n_members == 0);
+    cr_assert(sum->txservers[0]->leads == 0 && sum->txservers[1]->leads == 1);
 }
 
 Test(verdict, a_build_is_stuck_when_no_server_advances_it)
