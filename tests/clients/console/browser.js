@@ -4,6 +4,7 @@
 //   await close();
 const { execFile, execSync } = require('child_process');
 const fs = require('fs');
+const path = require('path');
 const { promisify } = require('util');
 const { chromium } = require('playwright-core');
 
@@ -22,10 +23,17 @@ async function rest(project, method, body) {
   return reply.json();
 }
 
+// Even without a screen, each window of Chromium loads two pages for its address bar, which cost more CPU than the console does.
+// Only the last --disable-features counts, so this one repeats Playwright's.
+function disabledFeatures() {
+  const { chromiumSwitches } = require(path.join(require.resolve('playwright-core'), '../lib/server/chromium/chromiumSwitches'));
+  return `${chromiumSwitches().find(flag => flag.startsWith('--disable-features='))},WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess`;
+}
+
 let browser;
 // Takes a route or a whole URL, and options of Playwright's newPage. page.errors collects what the browser's console complains of.
 async function open(route, options) {
-  browser ??= await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim(), args: ['--disable-gpu', '--disable-quic'] });
+  browser ??= await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim(), args: ['--disable-gpu', '--disable-quic', disabledFeatures()] });
   const page = await browser.newPage({ baseURL: address(), viewport: { width: 1360, height: 860 }, locale: 'en-GB', reducedMotion: 'reduce', ...options });
   page.setDefaultTimeout(+process.env.PATIENCE_MS || 60000);
   page.errors = [];

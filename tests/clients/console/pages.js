@@ -17,7 +17,7 @@ const dir = process.env.STRATA_DIR;
 let page;
 const title = text => page.locator('h1', { hasText: text }).waitFor();
 async function until(condition) {
-  for (const end = Date.now() + 60000; !await condition(); await sleep(100)) assert(Date.now() < end, `never true: ${condition}`);
+  for (const end = Date.now() + 60000; !await condition(); await sleep(400)) assert(Date.now() < end, `never true: ${condition}`);
 }
 
 async function deleteEntity() {
@@ -240,6 +240,14 @@ async function actions() {
 }
 
 async function ways() {
+  await at('/nothing', 'the audit finds one bad row among many alike, and a fault of the whole page', async () => {
+    const cells = [...Array(5).fill('<a href="/a">a</a>'), '<a href="/b"> </a>'];
+    await page.evaluate(rows => {
+      document.querySelector('main').insertAdjacentHTML('beforeend', `<table>${rows}</table>`);
+      document.title = '';
+    }, cells.map(cell => `<tr><td>${cell}</td></tr>`).join(''));
+    await assert.rejects(audit(), /document-title.*link-name/).finally(() => page.locator('main table').evaluate(table => table.remove()));
+  });
   await at('/tasks/txserver/x', 'keys and the menu of a phone lead to the pages', async () => {
     await title('No such page');
     await page.keyboard.press('4');
@@ -298,7 +306,7 @@ async function deaths() {
 
 async function main() {
   await strata('backup', 'schedule', `${dir}/backups`);
-  const stop = await load.start(2, 40);
+  const stop = await load.start(1, 100);
   await checkServer();
   page = await openTab();
   await data();
@@ -311,6 +319,7 @@ async function main() {
   await actions();
   await ways();
   await deaths();
+  await page.close();
   await checkDataOnly();
 }
 

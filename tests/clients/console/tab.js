@@ -4,7 +4,7 @@ const { assert, check } = require('../check');
 const { open, visit } = require('./browser');
 const links = require('./links');
 
-let page;
+let page, tab;
 async function openTab() {
   page = await open('nothing');
   await page.evaluate(axe.source);
@@ -27,16 +27,28 @@ async function query(text) {
   await page.keyboard.press('Enter');
 }
 
+// Runs in the browser. Axe's time grows with the elements, so of a table's rows that differ only in their words it gets the first two.
+async function violations(runOnly) {
+  const exclude = [...document.querySelectorAll('tbody')].flatMap(({ rows }) => {
+    const seen = {};
+    return [...rows].filter(({ outerHTML }) => {
+      const markup = outerHTML.replace(/>\s*[^<\s][^<]*/g, '>text').replace(/ (href|title|aria-label)="[^"]+"/g, ' $1');
+      return (seen[markup] = (seen[markup] ?? 0) + 1) > 2;
+    });
+  });
+  // Only an experimental rule needs a copy of the style sheets.
+  const found = await axe.run({ exclude }, { runOnly, resultTypes: ['violations'], preload: { assets: ['media'] } });
+  return found.violations.map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`).join().replaceAll('\n', ' ');
+}
+
 // What must hold for every page. The second theme changes only colours.
 async function audit() {
   await links.check(page);
-  const violations = rules => page.evaluate(async runOnly => (await axe.run({ runOnly, resultTypes: ['violations'] })).violations
-    .map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`).join().replaceAll('\n', ' '), rules);
   for (const [colorScheme, width, rules] of [['dark', 360, ['color-contrast']], ['light', 1360, ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa']]]) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 860 });
     await page.waitForFunction(scheme => document.documentElement.dataset.mantineColorScheme === scheme && !document.getAnimations().length, colorScheme);
-    const found = await violations(rules);
+    const found = await page.evaluate(violations, rules);
     assert(!found, `${colorScheme}: ${found}`);
     assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page scrolls sideways');
   }
@@ -50,9 +62,11 @@ const at = (route, what, work, expected = /^$/) => check(what, async () => {
   assert.deepStrictEqual(page.errors.filter(error => !expected.test(error)), []);
 });
 
-// Runs `work` in a tab of its own. `change` may alter or hold back the replies of one method.
+// Runs `work` in a second tab, with a page that remembers nothing. `change` may alter or hold back the replies of one method.
 async function withReplies(method, change, work) {
-  const tab = await open('nothing');
+  if (tab) await tab.goto('nothing');
+  else tab = await open('nothing');
+  tab.errors.length = 0;
   await tab.route(`**/${method}`, async route => {
     const json = await (await route.fetch()).json();
     await change(json, route.request().postData());
@@ -62,7 +76,8 @@ async function withReplies(method, change, work) {
     await work(tab);
   } finally {
     await tab.unrouteAll({ behavior: 'ignoreErrors' });
-    await tab.close();
+    await tab.goto('icon.svg'); // it asks nothing, and keeps the tab's process
+    await tab.evaluate(() => [localStorage, sessionStorage].forEach(storage => storage.clear()));
   }
 }
 
