@@ -4,7 +4,6 @@
 //   await close();
 const { execFile, execSync } = require('child_process');
 const fs = require('fs');
-const path = require('path');
 const { promisify } = require('util');
 const { chromium } = require('playwright-core');
 
@@ -24,16 +23,14 @@ async function rest(project, method, body) {
 }
 
 // Even without a screen, each window of Chromium loads two pages for its address bar, which cost more CPU than the console does.
-// Only the last --disable-features counts, so this one repeats Playwright's.
-function disabledFeatures() {
-  const { chromiumSwitches } = require(path.join(require.resolve('playwright-core'), '../lib/server/chromium/chromiumSwitches'));
-  return `${chromiumSwitches().find(flag => flag.startsWith('--disable-features='))},WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess`;
-}
+// Only the last --disable-features counts, so this one also has those of Playwright's that matter here.
+const DISABLED_FEATURES = ['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', 'PreloadTopChromeWebUI', 'SpareRendererForSitePerProcess', 'AvoidUnnecessaryBeforeUnloadCheckSync',
+  'DestroyProfileOnBrowserClose', 'DialMediaRouteProvider', 'HttpsUpgrades', 'LensOverlay', 'MediaRouter', 'PaintHolding', 'RenderDocument', 'Translate'];
 
 let browser;
 // Takes a route or a whole URL, and options of Playwright's newPage. page.errors collects what the browser's console complains of.
 async function open(route, options) {
-  browser ??= await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim(), args: ['--disable-gpu', '--disable-quic', disabledFeatures()] });
+  browser ??= await chromium.launch({ executablePath: execSync('command -v chromium').toString().trim(), args: ['--disable-gpu', '--disable-quic', `--disable-features=${DISABLED_FEATURES}`] });
   const page = await browser.newPage({ baseURL: address(), viewport: { width: 1360, height: 860 }, locale: 'en-GB', reducedMotion: 'reduce', ...options });
   page.setDefaultTimeout(+process.env.PATIENCE_MS || 60000);
   page.errors = [];
