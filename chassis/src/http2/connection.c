@@ -71,6 +71,9 @@ void ch__h2_connection_close(struct ch__h2_connection *connection)
 /* Calls that are on their way are still served. The ping's answer shows that no more will come. */
 void ch__h2_connection_drain(struct ch__h2_connection *connection)
 {
+    if (connection->draining)
+        return;
+    connection->draining = true;
     nghttp2_submit_shutdown_notice(connection->session);
     ch__h2_serialize(connection); /* first, because a ping would overtake it */
     nghttp2_submit_ping(connection->session, NGHTTP2_FLAG_NONE, (const uint8_t *)CH__H2_DRAIN_PING);
@@ -85,6 +88,12 @@ void ch__h2_connection_go_away(struct ch__h2_connection *connection)
                           nghttp2_session_get_last_proc_stream_id(connection->session),
                           NGHTTP2_NO_ERROR, NULL, 0);
     ch__watch_flush_soon(&connection->watch);
+}
+
+void ch__http2_ask_to_reconnect(struct ch_tcall *call)
+{
+    if (call->connection->session)
+        ch__h2_connection_drain(call->connection);
 }
 
 /* ---- writing ---- */

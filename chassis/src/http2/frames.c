@@ -88,8 +88,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     } else if (frame->hd.type == NGHTTP2_SETTINGS) {
         connection->greeted = true;
     } else if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) &&
-               connection->listener->draining &&
-               memcmp(frame->ping.opaque_data, CH__H2_DRAIN_PING, 8) == 0) {
+               connection->draining && memcmp(frame->ping.opaque_data, CH__H2_DRAIN_PING, 8) == 0) {
         ch__h2_connection_go_away(connection);
     }
     return 0;

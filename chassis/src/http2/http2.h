@@ -25,6 +25,9 @@ struct ch_tlistener *ch__http2_listener_new(struct ch_env *env, size_t message_b
 /* Takes the client's socket and TLS session in every case. It shuts the socket down at its end, so
  * that the owner of another descriptor for it learns of that. */
 void ch__http2_adopt(struct ch_tlistener *listener, const struct ch__http2_client *client);
+/* Sends a graceful GOAWAY on the call's connection. The client makes later calls on a new
+ * connection, and this one stays open for as long as it has calls. */
+void ch__http2_ask_to_reconnect(struct ch_tcall *call);
 /* For a client that no listener gets. */
 void ch__http2_client_close(const struct ch__http2_client *client);
 

@@ -71,6 +71,7 @@ struct ch__h2_connection {
     bool known;     /* a call of it was admitted, and not as a stranger's */
     bool paused;    /* until `resume` */
     bool broken;    /* it is closed at the next flush */
+    bool draining;  /* the first GOAWAY is submitted */
     bool gone_away; /* the last GOAWAY is submitted, so no later call may run */
     bool half_shut; /* all is sent, and the client's end is awaited */
     bool pending;   /* TLS may hold bytes that are not taken yet */
