@@ -25,6 +25,6 @@ strata_part(names PUBLIC_DEPS chassis_rpc chassis_trust DEPS proto_strata_chassi
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET GLOBAL libcurl)
 strata_part(s3 PUBLIC_DEPS chassis_env proto_strata_s3 DEPS PkgConfig::CURL PkgConfig::CRYPTO PkgConfig::EXPAT) # not in `chassis`: only its users load libcurl
 strata_part(form PUBLIC_DEPS chassis_env PkgConfig::CURL) # not in `chassis` either
-strata_part(service PUBLIC_DEPS chassis_names chassis_sim DEPS proto_strata_chassis proto_otlp PkgConfig::JANSSON PkgConfig::YAML)
+strata_part(service PUBLIC_DEPS chassis_names chassis_sim DEPS proto_strata_chassis proto_otlp PkgConfig::JANSSON PkgConfig::YAML m)
 strata_part(objects PUBLIC_DEPS chassis_s3)
 strata_whole(chassis chassis_service)

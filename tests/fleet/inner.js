@@ -85,11 +85,11 @@ const JOIN = 'Roster/Join';
 const CARRY = 'Carrier/Carry';
 const carried = (client, name) => expect('OK', client, CARRY, { path: named(name).path }).then(reply => grpc.status[reply.code ?? 0]);
 const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters)', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|AdHoc|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
-  'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Versions/ListVersions', 'Consensus/GetGroup',
+  'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Endpoint/GetLoad', 'Versions/ListVersions', 'Consensus/GetGroup',
   'Statistics/Estimate(Table|Tablets)', 'Audit/(Append|Announce)', '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
 const FOR_VIEWERS = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters|GetRotation)', 'History/Sum', 'Names/(List|Watch|GetTime)', 'Cell/(ListJobs|ListTasks|ListMachines|Why)',
-  'Audit/List', 'Process/(ListTroubles|ListEvents|GetHeat|GetVersion)', 'Pages/Get', 'Metrics/FindPage', 'Tracer/FindTraces', 'QueryStats/GetQueryStats', 'Agent/ReadLog', 'Versions/ListVersions', 'Consensus/GetGroup',
+  'Audit/List', 'Process/(ListTroubles|ListEvents|GetHeat|GetVersion)', 'Pages/Get', 'Metrics/FindPage', 'Endpoint/GetLoad', 'Tracer/FindTraces', 'QueryStats/GetQueryStats', 'Agent/ReadLog', 'Versions/ListVersions', 'Consensus/GetGroup',
   'BlockMaster/(GetLayout|Stat|List|GetSpace|GetStatus)', 'BlockServer/GetReplicas', 'Tabletmaster/List(Tablets|DeletedTables)', 'Tabletserver/(Locate|Report)',
   'Statistics/Estimate(Table|Tablets)', 'Placement/ListShards', 'Recovery/InspectShard', 'TxLayer/(Locate|ListDatabases|Survey)', 'Indexes/List.*', 'Ledger/Read', 'Bigtable/PingAndWarm',
   'Admin/(Get|List)(Instance|Cluster|AppProfile|Table|AuthorizedView|LogicalView|Database|Index|Field)e?s?', 'TableAdmin/(Get|List)Backups?',

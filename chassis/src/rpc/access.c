@@ -67,6 +67,7 @@ static const struct rule rules[] = {
     { "/strata.clustermgr.v1.Cell/Why", MACHINES },
     { "/strata.chassis.v1.Process/ListTroubles", MACHINES },
     { "/strata.chassis.v1.Process/GetVersion", MACHINES },
+    { "/strata.chassis.v1.Endpoint/GetLoad", MACHINES },
     { "/strata.chassis.v1.Meter/", MACHINES },
     { "/strata.chassis.v1.Audit/Append", MACHINES },
     { "/strata.chassis.v1.Audit/Announce", MACHINES },

@@ -35,7 +35,7 @@ static bool means_readiness(const struct ch_call *call, struct base_bytes name)
 
 static CH_WAITS State state_of(struct ch_server *server, bool readiness)
 {
-    bool serving = readiness ? !ch__unready_reason(server) : server->serving;
+    bool serving = readiness ? !ch__readiness_check(server) : server->serving;
     return serving ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
                    : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING;
 }

@@ -1,5 +1,5 @@
-/* readiness.c: whether a client port should get requests, for load balancers. Nothing inside the
- * cluster acts on the answer, so one failure cannot cascade through it.
+/* readiness.c: whether a client port should get requests, for load balancers. Inside the cluster
+ * a "no" only keeps peers from sending their clients away, so one failure cannot cascade.
  *
  * Invariants:
  * 1. A probe starts only because somebody asks. One runs at a time, and at most one starts in each
@@ -18,6 +18,7 @@ enum { WAITERS_MAX = 256 }; /* further callers get the last result */
 static const ch_time PROBE_PERIOD = 900 * CH_MS, ANSWER_WAIT = 800 * CH_MS;
 static const ch_time PROBE_TIMEOUT = 1500 * CH_MS;
 static const ch_time FAILURE_GRACE = 4 * CH_S, SUCCESS_LIFE = 6 * CH_S;
+static const ch_time CHECK_INTERVAL_MAX = 60 * CH_S; /* of a load balancer */
 
 void ch_server_set_probe(struct ch_server *server, ch_probe_fn *probe, void *self)
 {
@@ -69,4 +70,16 @@ const char *ch__unready_reason(struct ch_server *server)
         readiness->waiters--;
     }
     return "the server is starting or stopping";
+}
+
+/* The first of a series of checks suggests that a load balancer has begun to use this server. */
+const char *ch__readiness_check(struct ch_server *server)
+{
+    struct ch__readiness *readiness = &server->readiness;
+    const char *reason = ch__unready_reason(server);
+    ch_time now = ch_now(server->env);
+    if (now > readiness->passing_until)
+        readiness->passing_since = now;
+    readiness->passing_until = reason ? 0 : now + CHECK_INTERVAL_MAX;
+    return reason;
 }

@@ -213,20 +213,23 @@ static CH_WAITS struct base_status call(struct ch_visit *visit, const struct ch_
 void ch_rest_serve(struct ch_server *server, const struct ch_rest_api *api, void *self,
                    const struct ch_http_request *request, struct ch_http_reply *reply)
 {
+    static const struct ch_http_header closing[] = { { "Connection", "close" }, { 0 } };
     struct exchange x = { .request = request };
     struct ch_visit visit;
     ch_time begun = ch_now(server->env);
     bool readiness = strcmp(request->path, "/readyz") == 0;
     if (readiness || strcmp(request->path, "/") == 0) {
-        const char *reason = readiness ? ch__unready_reason(server) : NULL;
+        const char *reason = readiness ? ch__readiness_check(server) : NULL;
         *reply = (struct ch_http_reply){ .code = reason ? 503 : 200, .content_type = "text/plain" };
         base_buf_printf(&reply->body, "%s\n", reason ? reason : "Ok");
         return;
     }
     int refusal = route_find(api, &x);
+    bool reconnect = false;
     struct base_status status = ch_visit_begin(server, request, &visit);
     status = ch_visit_checked(&visit, request, x.method, NULL, status);
     if (!base_failed(status)) {
+        reconnect = ch__client_should_reconnect(server, request->peer);
         reply->code = refusal;
         status = x.method ? call(&visit, api, self, &x, reply)
                           : base_status_make(BASE_NOT_FOUND, "%s %s is no method of this service",
@@ -239,6 +242,8 @@ void ch_rest_serve(struct ch_server *server, const struct ch_rest_api *api, void
         ch_rest_fail(request, &status, reply);
     else
         reply->code = 200;
+    if (reconnect)
+        reply->headers = closing;
     if (x.method)
         ch_visit_count(server, x.method, status.code, begun);
     base_status_free(&status);

@@ -17,6 +17,7 @@
 #include "chassis/usage.h"
 #include "obs/trace_int.h"
 #include "proto/proto_wire.h"
+#include "http2/http2.h"
 #include "rpc_server_int.h"
 
 /* Of a client's request to a server that takes more than the default size. Decoding gives a field
@@ -387,6 +388,9 @@ static CH_WAITS struct base_status run_admitted(struct ch_call *call, void **rep
         ch__call_checked(call, NULL, call->front ? ch__front_enter(call) : ch__access_check(call)));
     if (call->endpoint->internal)
         return run_handler(call, reply);
+    if (call->front && call->transport == &ch__http2_transport &&
+        ch__client_should_reconnect(server, ch_call_peer(call)))
+        ch__http2_ask_to_reconnect(call->tcall);
     struct ch_context *context = ch_context_current();
     /* Clients of the front door do not go elsewhere before their connection ends. */
     if (server->stopping && !call->front)

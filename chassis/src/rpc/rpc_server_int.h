@@ -68,6 +68,7 @@ struct ch__readiness {
     ch_time next_probe, ready_until;
     struct ch_cond probed;
     size_t waiters;
+    ch_time passing_since, passing_until; /* of an unbroken series of successful health checks */
 };
 
 struct ch_server {
@@ -80,9 +81,12 @@ struct ch_server {
     const struct ch_http_handler *http_handler;
     struct ch_http_server *http; /* with http_handler, in a real env: HTTP/1.1 on the same ports */
     int held_port;               /* that only its socket stands for; -1: none */
-    struct ch_guard guard;       /* of the front door; check NULL: none */
-    const char *reserved;        /* or NULL */
-    struct ch_identity own;      /* this machine; CH_NOBODY: the cell has no certificates */
+    /* Is told of each call of a client. True: its connection is to reconnect. May be NULL. */
+    bool (*on_client_call)(void *self, const char *peer);
+    void *on_client_call_self;
+    struct ch_guard guard;  /* of the front door; check NULL: none */
+    const char *reserved;   /* or NULL */
+    struct ch_identity own; /* this machine; CH_NOBODY: the cell has no certificates */
     const char *program;
     struct ch__roster_file roster;
     struct ch_timer roster_look;
@@ -166,6 +170,12 @@ static inline CH_WAITS struct base_status ch__handler_run(struct ch_call *call, 
                             : endpoint->unary(endpoint->self, call, request, reply);
 }
 
+static inline bool ch__client_should_reconnect(const struct ch_server *server, const char *peer)
+{
+    return server->on_client_call && peer &&
+           server->on_client_call(server->on_client_call_self, peer);
+}
+
 /* ---- rpc_server.c ---- */
 struct ch__endpoint *ch__server_find(struct ch_server *server, const char *path);
 /* ---- rpc_listen.c ---- */
@@ -241,6 +251,8 @@ void ch__front_count(struct ch_server *server, struct ch__endpoint *endpoint, en
 /* ---- readiness.c ---- */
 /* NULL: the server is ready. Waits for less than a second. */
 const char *ch__unready_reason(struct ch_server *server) CH_WAITS;
+/* The same for a health check. */
+const char *ch__readiness_check(struct ch_server *server) CH_WAITS;
 /* ---- health.c, reflection.c ---- */
 void ch__health_register(struct ch_server *server);
 void ch__reflection_register(struct ch_server *server);

@@ -11,10 +11,12 @@
  *    fiber, which must end the starting but not the stopping.
  * 3. All that a service needs is in struct ch__service in its env. So many can run in one process
  *    in the simulator, without signals, admin port or stderr. */
+#include "chassis/handoff.h"
 #include "chassis/net.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
 #include "query_report.h"
+#include "rebalancer.h"
 #include "service_int.h"
 
 #include <stdio.h>
@@ -288,6 +290,23 @@ static CH_WAITS void http_make(struct ch__service *service)
     service->http.allowed = *service->common.front ? &service->allowed : NULL;
 }
 
+/* Only the servers of an API have a readiness probe. The simulator has no connections. */
+static struct base_status rebalancer_start(struct ch__service *service)
+{
+    const char *cell = service->common.cell, *task = service->common.task;
+    struct base_arena *arena = &service->arena;
+    if (!service->server->readiness.probe || !service->naming || !*task ||
+        service->env->simulated || getenv(CH_EMULATOR))
+        return BASE_STATUS_OK;
+    struct ch__rebalancer *rebalancer = BASE_NEW(arena, struct ch__rebalancer);
+    rebalancer->server = service->server;
+    rebalancer->naming = service->naming;
+    rebalancer->job_name =
+        base_arena_printf(arena, "/%s/%.*s", cell, (int)strcspn(task, "/"), task);
+    rebalancer->scaling_name = base_arena_printf(arena, CH_SCALING_STATE_NAME, cell);
+    return ch__rebalancer_start(rebalancer, &service->gate);
+}
+
 static struct base_status server_make(struct ch__service *service)
 {
     const struct ch_service_config *common = &service->common;
@@ -359,6 +378,7 @@ static CH_WAITS struct base_status service_start(struct ch__service *service)
     ch__traces_register(service->server);
     ch__query_report_register(service->server);
     BASE_TRY(ch__meter_start(service));
+    BASE_TRY(rebalancer_start(service));
     status = server_start(service);
     if (base_failed(status) || service->env->simulated || !*service->common.admin)
         return status;

@@ -11,6 +11,7 @@ static const struct service {
 } services[] = {
     { "strata.chassis.v1.Audit", "List" },
     { "strata.chassis.v1.Carrier", "Carry" }, /* each call in it is checked too */
+    { "strata.chassis.v1.Endpoint", "GetLoad" },
     { "strata.chassis.v1.Metrics", "FindPage" },
     { "strata.chassis.v1.Names", "List Watch GetTime" },
     { "strata.chassis.v1.Pages", "Get" },
