@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "chassis/version.h"
+#include "chosen.h"
 #include "degraded.h"
 #include "roster.h"
 #include "scaling/spreader.h"
@@ -248,6 +249,7 @@ static struct base_status fibers_start(struct clu_master *master)
     BASE_TRY(ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "degrade", clu__degrade_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "clocks", clu__clocks_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "offer", clu__offer_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scheduler", clu__scheduler_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "scaling switch", clu__switch_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "spreader", clu__spreader_fiber, master));

@@ -590,6 +590,18 @@ const char *clu_schedule_stays(const struct clu_view *view, size_t task, struct 
     return why;
 }
 
+const bool *clu_schedule_room(const struct clu_view *view, size_t task, struct base_arena *arena)
+{
+    bool *fits = BASE_NEW_ARRAY(arena, bool, view->machine_count + 1);
+    struct pass pass;
+
+    pass_init(&pass, view, arena);
+    job_count(&pass, task);
+    for (size_t i = 0; i < view->machine_count; i++)
+        fits[i] = feasible(&pass, &view->jobs[view->tasks[task].job], i) == OBSTACLE_NONE;
+    return fits;
+}
+
 void clu_schedule_explain(const struct clu_view *view, size_t task, struct base_arena *arena,
                           const char ***lines, size_t *count)
 {

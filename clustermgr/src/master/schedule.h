@@ -106,6 +106,9 @@ const char *clu_schedule_stays(const struct clu_view *view, size_t task, struct 
  * job's tasks more even. Otherwise CLU_NONE. */
 int32_t clu_schedule_apart(const struct clu_view *view, size_t task, struct base_arena *arena);
 
+/* For each machine, whether a further task of this task's job could be placed there. */
+const bool *clu_schedule_room(const struct clu_view *view, size_t task, struct base_arena *arena);
+
 /* For `strata why`: one line for each machine, with what keeps the task off it, or what it would
  * cost there. */
 void clu_schedule_explain(const struct clu_view *view, size_t task, struct base_arena *arena,

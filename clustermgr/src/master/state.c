@@ -19,6 +19,7 @@
 #include <stdlib.h>
 
 #include "chassis/version.h"
+#include "chosen.h"
 #include "state_audit.h"
 
 static int node_cmp(const struct clu_node *a, const struct clu_node *b)
@@ -47,8 +48,13 @@ RB_GENERATE(clu_jobs, clu_job, entry, job_cmp)
 bool clu__apply(struct clu_state *state, const CLU_PB(Command) * command,
                 struct clu__result *result)
 {
-    return clu__apply_names(state, command, result) || clu__apply_cell(state, command, result) ||
-           clu__apply_machines(state, command, result) || clu__apply_audit(state, command);
+    bool known = clu__apply_names(state, command, result) ||
+                 clu__apply_cell(state, command, result) ||
+                 clu__apply_machines(state, command, result) || clu__apply_audit(state, command);
+
+    if (command->what_case == STRATA__CLUSTERMGR__V1__COMMAND__WHAT_SET && result->code == BASE_OK)
+        clu__chosen_follow(state, ch_bytes_of(command->set->path), command->wall_us);
+    return known;
 }
 
 static void state_apply(void *self, uint64_t index, struct base_bytes bytes, struct base_buf *out)

@@ -226,8 +226,8 @@ bool clu__task_for_later(const struct clu_state *state, const struct clu_task *t
 uint32_t clu__job_start_order(const struct clu_state *state, struct clu_job *job);
 /* The pin that ties the task to a machine, or NULL. */
 const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct clu_task *task);
-/* state_every.c: whether the task is only a gap in the indexes of a job on every machine. The
- * scheduler and people never see such a task. */
+/* state_every.c: whether the task is only a gap in the indexes of a job on every machine, or
+ * of one that chooses its tasks. The scheduler and people never see such a task. */
 bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task);
 
 /* ---- state_snapshot.c: records for snapshots and replies; texts as clu_data makes them ---- */

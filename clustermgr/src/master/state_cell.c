@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "chosen.h"
+
 /* ---- endpoints as names ---- */
 
 static void task_path(const struct clu_state *state, const struct clu_task *task,
@@ -117,8 +119,13 @@ uint32_t clu__job_start_order(const struct clu_state *state, struct clu_job *job
 }
 
 /* How many tasks a job of this specification gets, when it has `now`. */
-static uint32_t tasks_wanted(const CLU_PB(JobSpec) * spec, uint32_t now)
+static uint32_t tasks_wanted(const struct clu_state *state, const CLU_PB(JobSpec) * spec,
+                             uint32_t now)
 {
+    size_t chosen = clu__chosen(state, spec).len;
+
+    if (chosen > 0)
+        return (uint32_t)chosen;
     if (spec->autoscale)
         return MAX(spec->autoscale->min, MIN(now, spec->autoscale->max));
     return spec->every ? now : spec->tasks;
@@ -130,7 +137,7 @@ static void submit_job(struct clu_state *state, const CLU_PB(SubmitJobRequest) *
     const char *name = clu_str(result->arena, request->spec->name);
     struct clu_job *job = clu__job_find(state, name);
 
-    request->spec->tasks = tasks_wanted(request->spec, job ? job->spec->tasks : 0);
+    request->spec->tasks = tasks_wanted(state, request->spec, job ? job->spec->tasks : 0);
     if (job) {
         result->number = job->generation;
         if (!ch_proto_equal(&job->spec->base, &request->spec->base))
@@ -168,7 +175,7 @@ static void update_job(struct clu_state *state, CLU_PB(UpdateJobRequest) * reque
         return;
     }
     before = job->spec->tasks;
-    wanted = tasks_wanted(request->spec, before);
+    wanted = tasks_wanted(state, request->spec, before);
     request->spec->tasks = before;
     if (needs_restart(job->spec, *request->spec)) {
         job->generation = state->cell_changed = clu__change(state);
@@ -194,7 +201,7 @@ static void scale(struct clu_state *state, const CLU_PB(Scale) * request, int64_
     state->cell_changed = clu__change(state);
     if (request->peak)
         clu_history_note(&job->history, request->peak->slot, request->peak->cpu_millis);
-    clu__job_resize(state, job, tasks_wanted(job->spec, request->tasks), wall_us);
+    clu__job_resize(state, job, tasks_wanted(state, job->spec, request->tasks), wall_us);
 }
 
 static void kill_job(struct clu_state *state, const CLU_PB(KillJobRequest) * request,

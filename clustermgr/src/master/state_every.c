@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "chassis/version.h"
+#include "chosen.h"
 #include "schedule.h"
 #include "state.h"
 
@@ -60,7 +61,7 @@ bool clu__task_vacant(const struct clu_state *state, const struct clu_task *task
     const struct clu_machine *machine;
 
     if (!task->job->spec->every)
-        return false;
+        return clu__chosen_omits(state, task);
     pin = clu__task_pin(state, task);
     machine = pin ? clu__machine_find(state, pin->machine) : NULL;
     if (!machine || (task->machine && task->machine != machine))

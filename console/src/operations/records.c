@@ -30,6 +30,18 @@ struct base_status console_records_read(struct console_cell *cell, const char *i
     return base_status_wrap(status, "read the operations");
 }
 
+static CH_WAITS bool lacks_txservers(struct console_cell *cell, struct base_arena *arena)
+{
+    struct console_census census;
+
+    if (base_status_drop(console_census_take(cell, arena, &census)) != BASE_OK)
+        return false;
+    for (size_t i = 0; i < census.tasks->n_tasks; i++)
+        if (base_bytes_eq_str(ch_bytes_of(census.tasks->tasks[i]->job), "txserver"))
+            return false;
+    return true;
+}
+
 struct base_status console_list_operations(struct console_cell *cell,
                                            const CONSOLE_PB(ListOperationsRequest) * request,
                                            struct base_arena *arena,
@@ -38,7 +50,6 @@ struct base_status console_list_operations(struct console_cell *cell,
     CONSOLE_PB(OperationList) *list = *reply = CONSOLE_NEW(arena, OperationList, operation_list);
     size_t limit = request->limit ? MIN(request->limit, CONSOLE_OPERATIONS_MAX) : LIMIT_DEFAULT;
     struct ch_name_entry level;
-    const char *agent;
 
     BASE_TRY(
         console_name_get(cell, base_arena_printf(arena, CH_LEVEL_NAME, cell->name), arena, &level));
@@ -46,8 +57,7 @@ struct base_status console_list_operations(struct console_cell *cell,
     if (strtol(base_bytes_cstr(arena, level.value), NULL, 10) < RECORDS_LEVEL)
         list->incomplete = ch_data_str("below feature level 5, commands and scheduled backups keep "
                                        "no records. Only the API's operations are listed");
-    if (base_status_drop(console_task_agent(cell, "txserver", 0, arena, &agent)) ==
-        BASE_NOT_FOUND) {
+    if (lacks_txservers(cell, arena)) {
         list->incomplete = ch_data_str("a cluster without txservers keeps no records");
         return BASE_STATUS_OK;
     }
