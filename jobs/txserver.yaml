@@ -2,7 +2,7 @@
 name: txserver
 owner: strata
 command: txserver
-tasks: 3
+tasks: 3 # at first; then the txservers choose their tasks (strata shards servers)
 spread: machine
 pinned: true
 resources: { cpu: 300m, memory: 1GiB, disk: 2GiB }

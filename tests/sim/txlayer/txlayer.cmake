@@ -7,4 +7,9 @@ if(TARGET txlayer_doubles AND TARGET history_checker)
     SEEDED commits_over_several_shards_are_strictly_serializable)
   strata_test(test_txlayer_placement_sim SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_placement_sim.c ${CMAKE_CURRENT_LIST_DIR}/workload.c ${CMAKE_CURRENT_LIST_DIR}/nemesis.c
     ${CMAKE_SOURCE_DIR}/tests/layer/txlayer/placed.c DEPS txlayer_doubles history_checker excused LABEL sim TIMEOUT 300 PRIVATE_OF txlayer SLOW)
+  if(TARGET clustermgr_core)
+    strata_test(sim_txlayer_planner SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_planner_sim.c ${CMAKE_SOURCE_DIR}/tests/layer/txlayer/placed.c
+      DEPS txlayer_doubles clustermgr_core LABEL sim TIMEOUT 300 PRIVATE_OF txlayer clustermgr)
+    target_link_options(sim_txlayer_planner PRIVATE LINKER:--wrap=txn__plans_note_load,--wrap=txn__plans_search)
+  endif()
 endif()

@@ -1,6 +1,7 @@
 /* txlayer/plan.h: what an administrator has decided about the shards of a zone. `strata shards`
- * writes it to the cell's names as three numbers, and the txservers follow. It needs feature
- * level 2, and the first shards must have been founded. */
+ * writes it to the cell's names as five numbers, and the txservers follow. Versions up to 1.3.0
+ * know only the first three. It needs feature level 2, and the first shards must have been founded.
+ * From level 6 the txservers may overlay it with a choice of their own (chassis/chosen.h). */
 #ifndef TXLAYER_PLAN_H
 #define TXLAYER_PLAN_H
 
@@ -9,6 +10,7 @@
 
 #define TXN_PLAN_NAME "/%s/settings/shards" /* %s is the cell */
 #define TXN_PLAN_FORMAT "%u %u %u"
+#define TXN_PLAN_FORMAT_ALL TXN_PLAN_FORMAT " %u %u"
 
 enum {
     TXN_PLAN_MEMBERS = 3, /* of a shard, in one zone */
@@ -22,12 +24,25 @@ struct txn_plan {
     /* The system has at least `shards`. This zone founds those from `first_added` on, and no other
      * zone may. Both 0: it has added none. */
     unsigned shards, first_added;
+    /* The txservers work towards this number. 0: they follow the machines. */
+    unsigned servers_wanted;
+    /* They add no shard beyond this number. 0: only their own cap holds. */
+    unsigned shards_max;
 };
 
 /* False: the text is no plan. */
 static inline bool txn_plan_parse(const char *text, struct txn_plan *plan)
 {
-    return sscanf(text, TXN_PLAN_FORMAT, &plan->servers, &plan->shards, &plan->first_added) == 3 &&
+    int count = sscanf(text, TXN_PLAN_FORMAT_ALL, &plan->servers, &plan->shards, &plan->first_added,
+                       &plan->servers_wanted, &plan->shards_max);
+    if (count < 3)
+        return false;
+    if (count < 5) {
+        plan->servers_wanted = plan->servers;
+        plan->shards_max = 0;
+    }
+    return (!plan->servers_wanted || plan->servers_wanted >= TXN_PLAN_MEMBERS) &&
+           plan->servers_wanted <= TXN_PLAN_SERVERS_MAX &&
            (!plan->servers || plan->servers >= TXN_PLAN_MEMBERS) &&
            plan->servers <= TXN_PLAN_SERVERS_MAX && plan->shards <= TXN_PLAN_SHARDS_MAX &&
            plan->first_added <= plan->shards;

@@ -16,7 +16,7 @@
 #include "txlayer/plan.h"
 
 struct txn__placement {
-    /* Indexes of tasks. The first one that is there should lead. */
+    /* Servers, which the plan maps to tasks. The first one that is there should lead. */
     uint8_t tasks[TXN_PLAN_SHARDS_MAX][TXN_PLAN_MEMBERS];
 };
 

@@ -8,6 +8,7 @@
 #include "chassis/log.h"
 #include "chassis/scaling.h"
 #include "chassis/trouble.h"
+#include "chassis/version.h"
 #include "server.h"
 #include "strata/txlayer/v1/placement.strata.h"
 
@@ -82,17 +83,18 @@ static CH_WAITS struct base_status member_open(struct txn__shard *shard)
     struct txn__server *server = shard->server;
     const struct txn__plans *plans = &server->plans;
     bool found =
-        server->tasks.found && !plans->own.servers && shard->index < server->config->shards;
+        server->tasks.found && !plans->own.plan.servers && shard->index < server->config->shards;
     struct con_log_options options = {
         .node = server->node,
         .journal = server->journal,
         .self = server->tasks.self,
         .peers = server->tasks.peers,
-        .peer_count = plans->own.servers ? 0 : server->tasks.peer_count, /* 0: see search */
+        .peer_count = plans->own.plan.servers ? 0 : server->tasks.peer_count, /* 0: see search */
         .found = found,
         .witness = server->config->witness,
         /* The leader shares out the votes (voters.c). */
-        .learner = (*plans->zones_file || plans->own.servers) && !found && !server->config->witness,
+        .learner =
+            (*plans->zones_file || plans->own.plan.servers) && !found && !server->config->witness,
     };
     struct base_status status = txn__shard_open(shard, &options, server->data_dir);
     if (!base_failed(status)) {
@@ -168,7 +170,7 @@ static CH_WAITS struct base_status claim(struct txn__shard *shard, uint64_t memb
                                          struct base_arena *arena)
 {
     const struct txn__plans *plans = &shard->server->plans;
-    if (shard->index < plans->own.first_added || shard->index >= plans->own.shards ||
+    if (shard->index < plans->own.plan.first_added || shard->index >= plans->own.plan.shards ||
         shard->index < shard->config->shards || shard->config->witness)
         return BASE_STATUS_OK;
     const char *path = base_arena_printf(arena, "/%s/groups/%s", shard->zone, shard->name);
@@ -187,7 +189,7 @@ static CH_WAITS void search(struct txn__server *server)
 {
     struct base_arena arena = { 0 };
     ch_time begun = ch_now(server->env);
-    const struct txn__sighting *seen = txn__plans_search(&server->plans, &arena);
+    const struct txn__sighting *seen = txn__plans_search(&server->plans, &arena).seen;
     bool names_answer = true;
     for (uint32_t i = 0; i < server->shard_count; i++) {
         struct txn__shard *shard = server->shards[i];
@@ -250,16 +252,29 @@ static CH_WAITS struct look tend_all(struct txn__server *server)
     return look;
 }
 
+static Strata__Txlayer__V1__ListShardsReply *shards_tell(const struct txn__server *server,
+                                                         struct base_arena *arena);
+
+static void load_note(struct txn__server *server)
+{
+    struct base_arena arena = { 0 };
+    if (server->plans.active)
+        txn__plans_note_load(&server->plans, shards_tell(server, &arena));
+    base_arena_free(&arena);
+}
+
 static void run_placer(void *arg)
 {
     CH_FIBER_ENTRY();
     struct txn__server *server = arg;
     struct ch_env *env = server->env;
     ch_time ask_at = 0, search_at = 0, pause = 0;
+    uint64_t seen = server->plans.changes;
     for (enum ch_outcome news = CH_OK; !ch_cancelled();) {
         if (ch_now(env) >= ask_at) {
             ask_at = ch_in(env, IDLE_MS * CH_MS);
             txn__plans_ask_all(&server->plans);
+            load_note(server);
         }
         ch_mutex_lock_always(&server->placing);
         for (uint32_t i = 0; i < server->shard_count; i++)
@@ -273,7 +288,7 @@ static void run_placer(void *arg)
             search_at = ch_in(env, pause);
         }
         ch_mutex_unlock(&server->placing);
-        news = txn__plans_wait(&server->plans,
+        news = txn__plans_wait(&server->plans, &seen,
                                look.lost || look.leaving ? ch_in(env, BUSY_MS * CH_MS) : ask_at);
     }
 }
@@ -296,18 +311,36 @@ static void zones_tell(const struct txn__shard *shard, struct base_arena *arena,
     }
 }
 
-static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
-                                               const void *request, void **reply)
+/* Whether the group is changing, or has a member in this zone that the plan does not name. */
+static bool is_moving(const struct txn__shard *shard, const struct con_log_view *view)
 {
-    const struct txn__server *server = self;
-    struct base_arena *arena = ch_call_arena(call);
+    for (size_t i = 0; i < view->count; i++) {
+        const char *target = view->members[i].member.address;
+        char zone[TXN__ZONE_NAME_MAX];
+        txn__zone_of(target, zone);
+        if (strcmp(zone, shard->zone) == 0 &&
+            txn__plans_place(&shard->server->plans, shard->index, target) == TXN__NO_PLACE)
+            return true;
+    }
+    return view->joint;
+}
+
+static Strata__Txlayer__V1__ListShardsReply *shards_tell(const struct txn__server *server,
+                                                         struct base_arena *arena)
+{
     Strata__Txlayer__V1__ListShardsReply *answer = CH_MESSAGE(
         arena, Strata__Txlayer__V1__ListShardsReply, strata__txlayer__v1__list_shards_reply);
     struct ch_thread_load load = ch_thread_load(server->env);
     answer->busy = load.busy;
     answer->starved = load.starved;
+    answer->level = ch_cell_level(server->env);
+    answer->can_choose = txn__plans_can_choose(&server->plans);
+    const char *address = ch_server_address(server->rpc);
+    answer->address = ch_data_of(base_bytes(address, strcspn(address, ",")));
+    answer->tasks = ch_data_of(
+        base_bytes_dup(arena, base_bytes(server->plans.own.tasks, server->plans.own.plan.servers)));
     answer->shards = server->shard_count;
-    answer->servers = server->plans.own.servers;
+    answer->servers = server->plans.own.plan.servers;
     answer->settled = txn__has_joined_all(server);
     answer->kept = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__KeptShard *, server->shard_count);
     for (uint32_t i = 0; i < server->shard_count; i++) {
@@ -326,9 +359,16 @@ static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
         if (leader_of(&view))
             kept->leader = ch_data_str(base_arena_strdup(arena, leader_of(&view)));
         answer->settled &= is_wanted(server->shards[i]) && kept->leader.len;
+        answer->settled &= !is_moving(server->shards[i], &view);
         answer->kept[answer->n_kept++] = kept;
     }
-    *reply = answer;
+    return answer;
+}
+
+static CH_WAITS struct base_status list_shards(void *self, struct ch_call *call,
+                                               const void *request, void **reply)
+{
+    *reply = shards_tell(self, ch_call_arena(call));
     return BASE_STATUS_OK;
 }
 
@@ -367,6 +407,7 @@ struct base_status txn__placer_start(struct txn__server *server)
     ch_server_add_service(server->rpc, service);
     ch_server_handle(server->rpc, &service->methods[STRATA__TXLAYER__V1__PLACEMENT__LIST_SHARDS],
                      list_shards, server);
+    BASE_TRY(ch_gate_spawn(&server->gate, "txn planner", txn__planner_fiber, server));
     return ch_gate_spawn(&server->gate, "txn placer", run_placer, server);
 }
 

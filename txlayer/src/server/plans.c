@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "chassis/scaling.h"
 #include "chassis/trouble.h"
 #include "chassis/version.h"
 #include "chassis/zones.h"
@@ -22,42 +23,112 @@ static size_t zone_of(const struct txn__plans *plans, const char *target)
     return at;
 }
 
-static void servers_learn(struct txn__zone_plan *zone, unsigned servers)
+static void changed(struct txn__plans *plans)
 {
-    if (servers == zone->servers || servers > TXN_PLAN_SERVERS_MAX)
+    plans->changes++;
+    ch_cond_broadcast(&plans->news);
+}
+
+static void servers_learn(struct txn__zone_plan *zone, unsigned servers, struct base_bytes tasks)
+{
+    if (servers > TXN_PLAN_SERVERS_MAX)
         return;
+    for (unsigned i = 0; i < servers; i++)
+        zone->tasks[i] = i < tasks.len ? tasks.data[i] : (uint8_t)i;
+    if (servers != zone->servers)
+        txn__placement_make(servers, &zone->placement);
     zone->servers = servers;
-    txn__placement_make(servers, &zone->placement);
 }
 
 static void shards_learn(struct txn__plans *plans, unsigned shards)
 {
-    if (shards > plans->shards && shards <= TXN_PLAN_SHARDS_MAX)
-        plans->shards = shards;
+    if (shards <= plans->shards || shards > TXN_PLAN_SHARDS_MAX)
+        return;
+    plans->shards = shards;
+    changed(plans);
 }
 
 /* ---- this zone's plan ---- */
 
-enum ch_outcome txn__plans_wait(struct txn__plans *plans, ch_time deadline)
+struct name {
+    const char *text;
+    uint64_t version; /* 0: it is missing */
+};
+
+static struct name name_of(struct ch_name_watch *watch, const char *path, struct base_arena *arena)
+{
+    size_t count;
+    const struct ch_name_entry *names = ch_name_watch_entries(watch, &count);
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(names[i].path, path) == 0)
+            return (struct name){ base_bytes_cstr(arena, names[i].value), names[i].version };
+    return (struct name){ "" };
+}
+
+static void names_read(struct txn__plans *plans)
 {
     static const char what[] = "placement";
-    enum ch_outcome outcome = ch_name_watch_wait(plans->watch, &plans->generation, deadline);
-    size_t count;
-    const struct ch_name_entry *names = ch_name_watch_entries(plans->watch, &count);
-    struct txn_plan plan;
-    char text[48];
-    if (outcome != CH_OK || !count)
-        return outcome;
-    snprintf(text, sizeof(text), "%.*s", BASE_FMT(names->value));
-    if (!txn_plan_parse(text, &plan)) {
-        ch_trouble(plans->env, what, "%s holds \"%s\", which is not a placement plan", names->path,
-                   text);
-        return outcome;
+    struct base_arena arena = { 0 };
+    struct name set = name_of(plans->set_watch, plans->set_name, &arena);
+    struct name chosen = name_of(plans->scaling_watch, plans->chosen_name, &arena);
+    struct name state = name_of(plans->scaling_watch, plans->state_name, &arena);
+    struct txn_plan plan = { 0 };
+    struct txn__choice own;
+    bool malformed = set.version && !txn_plan_parse(set.text, &plan);
+    plans->active = strcmp(state.text, CH_SCALING_ACTIVE) == 0;
+    plans->offer = txn__offer_parse(name_of(plans->scaling_watch, plans->offer_name, &arena).text);
+    if (malformed || !txn__choice_parse(&plan, chosen.text, chosen.version, &own)) {
+        plans->offer = txn__offer_parse(""); /* so that the planner takes no step */
+        ch_trouble(plans->env, what, "%s holds \"%s\", which is not a placement plan",
+                   malformed ? plans->set_name : plans->chosen_name,
+                   malformed ? set.text : chosen.text);
+    } else if (set.version || chosen.version) {
+        ch_trouble_over(plans->env, what);
+        if (own.version != plans->own.version || own.plan.shards != plans->own.plan.shards)
+            plans->planned_at = ch_now(plans->env);
+        plans->own = own;
+        servers_learn(&plans->zones[0], own.plan.servers, base_bytes(own.tasks, own.plan.servers));
+        shards_learn(plans, own.plan.shards);
     }
-    ch_trouble_over(plans->env, what);
-    plans->own = plan;
-    servers_learn(&plans->zones[0], plan.servers);
-    shards_learn(plans, plan.shards);
+    changed(plans);
+    base_arena_free(&arena);
+}
+
+struct watcher {
+    struct txn__plans *plans;
+    struct ch_name_watch *watch;
+    uint64_t generation;
+};
+
+static void run_watcher(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct watcher *watcher = arg;
+    while (ch_name_watch_wait(watcher->watch, &watcher->generation, CH_NEVER) == CH_OK)
+        names_read(watcher->plans);
+}
+
+static CH_WAITS struct base_status watchers_start(struct txn__plans *plans)
+{
+    struct watcher *watchers = BASE_NEW_ARRAY(&plans->arena, struct watcher, 2);
+    watchers[0] = (struct watcher){ plans, plans->set_watch };
+    watchers[1] = (struct watcher){ plans, plans->scaling_watch };
+    for (struct watcher *at = watchers; at < watchers + 2; at++) {
+        enum ch_outcome outcome = ch_name_watch_wait(at->watch, &at->generation, CH_NEVER);
+        if (outcome != CH_OK)
+            return ch_outcome_status(outcome, "read the shards' plan");
+    }
+    names_read(plans);
+    BASE_TRY(ch_gate_spawn(&plans->watchers, "txn plan", run_watcher, &watchers[0]));
+    return ch_gate_spawn(&plans->watchers, "txn choice", run_watcher, &watchers[1]);
+}
+
+enum ch_outcome txn__plans_wait(struct txn__plans *plans, uint64_t *seen, ch_time deadline)
+{
+    enum ch_outcome outcome = CH_OK;
+    while (*seen == plans->changes && outcome == CH_OK)
+        outcome = ch_cond_wait(&plans->news, deadline);
+    *seen = plans->changes;
     return outcome;
 }
 
@@ -71,18 +142,30 @@ struct base_status txn__plans_open(struct txn__plans *plans, const struct ch_ser
     plans->peers = peers;
     plans->job = base_arena_printf(arena, "%.*s", (int)strcspn(task, "/"), task);
     plans->zones_file = base_arena_strdup(arena, how->common->zones);
-    for (unsigned i = 0; i < TXN_PLAN_SERVERS_MAX; i++)
+    for (unsigned i = 0; i < CH_CHOSEN_MAX; i++)
         plans->targets[i] = base_arena_printf(arena, "/%s/%s/%u", cell, plans->job, i);
     txn__zone_of(cell, plans->zones[plans->zone_count++].name);
-    plans->watch = ch_name_watch(how->naming, base_arena_printf(arena, TXN_PLAN_NAME, cell));
-    enum ch_outcome outcome = txn__plans_wait(plans, CH_NEVER);
-    return outcome == CH_OK ? BASE_STATUS_OK : ch_outcome_status(outcome, "read the shards' plan");
+    plans->knows_zones = plans->is_first = !*plans->zones_file;
+    plans->planned_at = ch_now(how->env);
+    txn__choice_parse(&(struct txn_plan){ 0 }, "", 0, &plans->own);
+    plans->set_name = base_arena_printf(arena, TXN_PLAN_NAME, cell);
+    plans->chosen_name = base_arena_printf(arena, CH_CHOSEN_NAME, cell);
+    plans->offer_name = base_arena_printf(arena, CH_OFFER_NAME, cell);
+    plans->state_name = base_arena_printf(arena, CH_SCALING_STATE_NAME, cell);
+    ch_gate_init(&plans->watchers, how->env, "txn plans");
+    plans->set_watch = ch_name_watch(how->naming, plans->set_name);
+    plans->scaling_watch =
+        ch_name_watch(how->naming, base_arena_printf(arena, "/%s/scaling", cell));
+    return watchers_start(plans);
 }
 
 void txn__plans_close(struct txn__plans *plans)
 {
-    if (plans->watch)
-        ch_name_watch_free(plans->watch);
+    if (plans->set_watch) {
+        ch_gate_stop(&plans->watchers);
+        ch_name_watch_free(plans->set_watch);
+        ch_name_watch_free(plans->scaling_watch);
+    }
     base_arena_free(&plans->arena);
 }
 
@@ -96,6 +179,11 @@ bool txn__plans_exist(const struct txn__plans *plans)
     return false;
 }
 
+static int task_at(const struct txn__zone_plan *zone, uint32_t shard, int place)
+{
+    return zone->tasks[zone->placement.tasks[shard][place]];
+}
+
 int txn__plans_place(const struct txn__plans *plans, uint32_t shard, const char *target)
 {
     size_t at = zone_of(plans, target);
@@ -103,17 +191,56 @@ int txn__plans_place(const struct txn__plans *plans, uint32_t shard, const char 
     int place = 0;
     if (at == plans->zone_count || !plans->zones[at].servers || !slash)
         return TXN__UNPLANNED;
-    while (place < TXN__NO_PLACE &&
-           plans->zones[at].placement.tasks[shard][place] != atoi(slash + 1))
+    while (place < TXN__NO_PLACE && task_at(&plans->zones[at], shard, place) != atoi(slash + 1))
         place++;
     return place;
 }
 
 const char *txn__plans_member(const struct txn__plans *plans, uint32_t shard)
 {
-    const uint8_t *tasks = plans->zones[0].placement.tasks[shard];
-    return plans->own.servers ? plans->targets[tasks[ch_random_below(plans->env, TXN_PLAN_MEMBERS)]]
-                              : "";
+    if (!plans->own.plan.servers)
+        return "";
+    int place = (int)ch_random_below(plans->env, TXN_PLAN_MEMBERS);
+    return plans->targets[task_at(&plans->zones[0], shard, place)];
+}
+
+const char *txn__plans_leader(const struct txn__plans *plans, uint32_t shard, const char *target,
+                              struct base_arena *arena)
+{
+    size_t at = zone_of(plans, target);
+    if (at == plans->zone_count)
+        return "";
+    const struct txn__zone_plan *zone = &plans->zones[at];
+    return base_arena_printf(arena, "/%s/%s/%d", zone->name, plans->job,
+                             zone->servers ? task_at(zone, shard, 0)
+                                           : (int)(shard % TXN_PLAN_MEMBERS));
+}
+
+/* ---- for the planner ---- */
+
+bool txn__plans_can_choose(const struct txn__plans *plans)
+{
+    bool understood = plans->knows_zones;
+    for (size_t i = 1; i < plans->zone_count; i++)
+        understood &= plans->zones[i].level >= CH_CHOSEN_LEVEL;
+    return (understood || plans->own.version) && txn__offer_covers(&plans->offer, &plans->own);
+}
+
+bool txn__wants_shard(const Strata__Txlayer__V1__ListShardsReply *told)
+{
+    for (size_t i = 0; i < told->n_kept; i++)
+        if (told->kept[i]->wants_shard)
+            return true;
+    return false;
+}
+
+void txn__plans_note_load(struct txn__plans *plans,
+                          const Strata__Txlayer__V1__ListShardsReply *told)
+{
+    if (!txn__wants_shard(told))
+        return;
+    plans->shard_wanted = true;
+    ch_cond_broadcast(&plans->news);
 }
 
 /* ---- asking other txservers ---- */
@@ -121,7 +248,7 @@ const char *txn__plans_member(const struct txn__plans *plans, uint32_t shard)
 struct survey {
     struct txn__plans *plans;
     struct base_arena *arena;
-    struct txn__sighting *sightings; /* may be NULL */
+    struct txn__census *census; /* may be NULL */
     struct ch_gather gather;
     size_t asked;
 };
@@ -130,6 +257,7 @@ struct question {
     struct survey *survey;
     const char *target;
     const char *once; /* where to connect for this question alone; NULL: keep a connection */
+    bool exists;
 };
 
 static void run_question(void *arg)
@@ -152,25 +280,39 @@ static void run_question(void *arg)
         ch_client_call(client, method, &request, &options, survey->arena, (void **)&reply);
     if (question->once)
         ch_client_free(client);
+    struct txn__census *census = survey->census;
+    if (census && question->exists && base_failed(status))
+        census->complete = false;
     if (base_status_drop(status) != BASE_OK)
         return;
     size_t zone = zone_of(plans, question->target);
-    if (zone > 0 && zone < plans->zone_count)
-        servers_learn(&plans->zones[zone], reply->servers);
+    if (zone > 0 && zone < plans->zone_count) {
+        servers_learn(&plans->zones[zone], reply->servers, ch_bytes_of(reply->tasks));
+        if (reply->level > plans->zones[zone].level) {
+            plans->zones[zone].level = reply->level;
+            changed(plans);
+        }
+    }
     shards_learn(plans, reply->shards);
-    for (size_t i = 0; survey->sightings && i < reply->n_kept; i++) {
+    if (!census) {
+        txn__plans_note_load(plans, reply);
+        return;
+    }
+    BASE_GROW(survey->arena, census->answers, census->count);
+    census->answers[census->count++] = (struct txn__answer){ question->target, reply };
+    for (size_t i = 0; i < reply->n_kept; i++) {
         const Strata__Txlayer__V1__KeptShard *kept = reply->kept[i];
         if (!kept->leader.len || kept->shard >= TXN_PLAN_SHARDS_MAX)
             continue;
-        struct txn__sighting *sighting = &survey->sightings[kept->shard];
+        struct txn__sighting *sighting = &census->seen[kept->shard];
         sighting->leader = base_bytes_cstr(survey->arena, ch_bytes_of(kept->leader));
         sighting->in_zone |= zone == 0;
     }
 }
 
-static CH_WAITS void ask(struct survey *survey, const char *target, const char *once)
+static CH_WAITS void ask(struct survey *survey, const char *target, const char *once, bool exists)
 {
-    struct question question = { survey, target, once };
+    struct question question = { survey, target, once, exists };
     if (++survey->asked % ASKED_AT_ONCE == 0) {
         ch_gather_wait(&survey->gather);
         ch_gather_init(&survey->gather, "txn search");
@@ -185,7 +327,8 @@ static CH_WAITS void ask_zones(struct txn__plans *plans, size_t first, size_t en
     struct survey survey = { plans, &arena };
     ch_gather_init(&survey.gather, "txn plans");
     for (size_t i = first; i < end; i++)
-        ask(&survey, base_arena_printf(&arena, "/%s/%s", plans->zones[i].name, plans->job), NULL);
+        ask(&survey, base_arena_printf(&arena, "/%s/%s", plans->zones[i].name, plans->job), NULL,
+            true);
     ch_gather_wait(&survey.gather);
     base_arena_free(&arena);
 }
@@ -199,14 +342,19 @@ void txn__plans_ask(struct txn__plans *plans, const char *zone)
 
 static void zones_learn(struct txn__plans *plans, const struct ch_zone *zones, size_t count)
 {
+    bool could_choose = txn__plans_can_choose(plans);
     for (size_t i = plans->zone_count; i-- > 1;)
         if (!ch_zone_find(zones, count, plans->zones[i].name))
             plans->zones[i] = plans->zones[--plans->zone_count];
     for (size_t i = 0; i < count && plans->zone_count < CON_MEMBERS_MAX; i++)
         if (zone_of(plans, zones[i].name) == plans->zone_count) {
-            plans->zones[plans->zone_count].servers = 0;
+            plans->zones[plans->zone_count].servers = plans->zones[plans->zone_count].level = 0;
             txn__zone_of(zones[i].name, plans->zones[plans->zone_count++].name);
         }
+    plans->knows_zones = true;
+    plans->is_first = !count || zone_of(plans, zones[0].name) == 0;
+    if (could_choose != txn__plans_can_choose(plans))
+        changed(plans);
 }
 
 void txn__plans_ask_all(struct txn__plans *plans)
@@ -214,9 +362,13 @@ void txn__plans_ask_all(struct txn__plans *plans)
     struct base_arena arena = { 0 };
     struct ch_zone *zones;
     size_t count;
-    if (*plans->zones_file && ch_cell_level(plans->env) >= 2 &&
-        base_status_drop(ch_zones_read(plans->env, plans->zones_file, &arena, &zones, &count)) ==
-            BASE_OK) {
+    if (!*plans->zones_file || ch_cell_level(plans->env) < 2)
+        return;
+    enum base_code code =
+        base_status_drop(ch_zones_read(plans->env, plans->zones_file, &arena, &zones, &count));
+    if (code == BASE_NOT_FOUND && plans->zone_count == 1) /* until another zone comes */
+        zones_learn(plans, NULL, 0);
+    if (code == BASE_OK) {
         zones_learn(plans, zones, count);
         /* This zone too: when the zone that added shards is given up, only their members know. */
         ask_zones(plans, 0, plans->zone_count);
@@ -224,10 +376,11 @@ void txn__plans_ask_all(struct txn__plans *plans)
     base_arena_free(&arena);
 }
 
-struct txn__sighting *txn__plans_search(struct txn__plans *plans, struct base_arena *arena)
+struct txn__census txn__plans_search(struct txn__plans *plans, struct base_arena *arena)
 {
-    struct survey survey = { plans, arena,
-                             BASE_NEW_ARRAY(arena, struct txn__sighting, TXN_PLAN_SHARDS_MAX) };
+    struct txn__census census = { BASE_NEW_ARRAY(arena, struct txn__sighting, TXN_PLAN_SHARDS_MAX),
+                                  .complete = true };
+    struct survey survey = { plans, arena, &census };
     const char *job = base_arena_printf(arena, "/%s/%s", plans->zones[0].name, plans->job);
     struct ch_name_entry *tasks;
     size_t count;
@@ -237,13 +390,15 @@ struct txn__sighting *txn__plans_search(struct txn__plans *plans, struct base_ar
         count = 0;
     ch_gather_init(&survey.gather, "txn search");
     for (size_t i = 0; i < count; i++)
-        ask(&survey, tasks[i].path, base_bytes_cstr(arena, tasks[i].value));
+        ask(&survey, tasks[i].path, base_bytes_cstr(arena, tasks[i].value), true);
     for (size_t z = 1; z < plans->zone_count; z++)
         for (unsigned i = 0; i < plans->zones[z].servers || i < TXN_PLAN_MEMBERS; i++) {
+            bool planned = i < plans->zones[z].servers;
             const char *task =
-                base_arena_printf(arena, "/%s/%s/%u", plans->zones[z].name, plans->job, i);
-            ask(&survey, task, task);
+                base_arena_printf(arena, "/%s/%s/%u", plans->zones[z].name, plans->job,
+                                  planned ? plans->zones[z].tasks[i] : i);
+            ask(&survey, task, task, planned || i == 0);
         }
     ch_gather_wait(&survey.gather);
-    return survey.sightings;
+    return census;
 }

@@ -53,6 +53,9 @@ typedef struct base_status txn__change_fn(void *arg);
 struct base_status txn__member_reopen(struct txn__shard *shard, txn__change_fn *change,
                                       void *arg) CH_WAITS BASE_MUST_CHECK;
 
+/* ---- planner.c ---- */
+ch_fiber_fn txn__planner_fiber; /* takes the server */
+
 /* ---- recover.c ---- */
 void txn__recovery_register(struct txn__server *server);
 

@@ -151,7 +151,8 @@ static CH_WAITS struct txn__advice advise_by_load(struct txn__lane *lane, const 
     /* Few commits may be much work, so their number merges nothing that saturation has divided. */
     if (map->saturated_at > 0 && by_commits.next && by_commits.from->commits <= AUTO_COMMITS)
         by_commits.next = NULL;
-    unsigned servers = server->plans.own.servers ? server->plans.own.servers : TXN_PLAN_MEMBERS;
+    unsigned servers =
+        server->plans.own.plan.servers ? server->plans.own.plan.servers : TXN_PLAN_MEMBERS;
     struct txn__advice by_time =
         txn__balance_time(arena, map, surveys, count, servers, &lane->trend);
     bool matters = by_commits.next || by_time.next || by_time.wants_shard;
