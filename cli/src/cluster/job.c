@@ -8,14 +8,14 @@
 
 /* Updates the job, or kills it when `next` is NULL. Asks first or refuses when that could hurt. */
 static CH_WAITS struct base_status change(struct cli *cli, const char *name, CLI_PB(JobSpec) * next,
-                                          bool yes)
+                                          bool of_file, bool yes)
 {
     CLI_PB(JobSpec) *now = NULL;
     struct clu_harm harm;
 
     BASE_TRY(cli_job_get(cli, name, &now));
     if (next && strcmp(name, "txserver") == 0)
-        BASE_TRY(cli_shards_scale_check(cli, now->tasks, next->tasks));
+        BASE_TRY(cli_shards_scale_check(cli, now->tasks, &next->tasks, of_file));
     harm = clu_job_harm(now, next, &cli->arena);
     if (harm.refused)
         return base_status_make(BASE_FAILED_PRECONDITION, "refused: %s", harm.text);
@@ -47,7 +47,7 @@ static CH_WAITS struct base_status scale(struct cli *cli, const char *name, cons
         if (spec->autoscale->max < spec->tasks)
             spec->autoscale->max = spec->tasks;
     }
-    BASE_TRY(change(cli, name, spec, yes));
+    BASE_TRY(change(cli, name, spec, false, yes));
     if (spec->autoscale)
         printf("job %s follows its load, now with %lu to %" PRIu32 " tasks\n", name, tasks,
                spec->autoscale->max);
@@ -108,7 +108,7 @@ static CH_WAITS int job_update(struct cli *cli, const struct cli_args *args)
     struct base_status status = cli_job_read(cli, args->words[0], &spec);
 
     if (!base_failed(status))
-        status = change(cli, cli_str(cli, spec->name), spec, cli_has(args, "--yes"));
+        status = change(cli, cli_str(cli, spec->name), spec, true, cli_has(args, "--yes"));
     return cli_exit(cli, status);
 }
 
@@ -119,7 +119,7 @@ static CH_WAITS int job_scale(struct cli *cli, const struct cli_args *args)
 
 static CH_WAITS int job_kill(struct cli *cli, const struct cli_args *args)
 {
-    return cli_exit(cli, change(cli, args->words[0], NULL, cli_has(args, "--yes")));
+    return cli_exit(cli, change(cli, args->words[0], NULL, false, cli_has(args, "--yes")));
 }
 
 const struct cli_command cli_job_commands[] = {

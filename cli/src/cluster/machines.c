@@ -3,8 +3,8 @@
  *
  * The clustermaster keeps what a machine is for, and moves tasks that keep nothing. This command
  * does the rest of a drain: it gives the machine's clustermaster to another machine, and releases
- * one pinned task after the other when the others have what it keeps. A drain that was interrupted
- * goes on when the command is given again. */
+ * one pinned task after the other when the others have what it keeps. From feature level 6 a txserver
+ * leaves by itself. A drain that was interrupted goes on when the command is given again. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -238,6 +238,8 @@ static CH_WAITS const char *release(struct cli *cli, const char *machine, const 
 
     if (base_bytes_eq_str(ch_bytes_of(task->job), "blockserver") && blocks_left != 0)
         return blocks_left < 0 ? "the blockmaster does not answer yet" : "";
+    if (base_bytes_eq_str(ch_bytes_of(task->job), "txserver") && cli_shards_choose_tasks(cli))
+        return "its txserver stays until three healthy others keep each of its shards";
     request.machine = ch_data_str(machine);
     request.job = task->job;
     request.index = task->index;
@@ -358,6 +360,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
                                     "uncordon %s ends it",
                                     name, name);
     }
+    BASE_TRY(cli_shards_await_voters(cli));
     printf("%s is empty\n", name);
     return BASE_STATUS_OK;
 }
@@ -479,6 +482,9 @@ static CH_WAITS int give_up(struct cli *cli, const struct cli_args *args, bool r
     if (!cli_agreed(yes, "machine %s is given up for good, with what is on its disks", name) ||
         change(cli, name, true, lose_data) != CLI_OK)
         return CLI_FAILED;
+    /* With --lose-data a shard may need a recovery first. */
+    if (!replaces && !lose_data && base_status_drop(cli_shards_await_voters(cli)) != BASE_OK)
+        fputs("note: some shards still lack a voter; strata shards shows them\n", stderr);
     if (!replaces)
         return CLI_OK;
     return cli_is_fleet(cli) ? invite(cli, name) : cli_machines_up(cli, count);

@@ -1,14 +1,17 @@
 /* plan.c: changes a zone's plan of shards (txlayer/plan.h), and waits until the txservers have
- * followed it. A task runs before the plan names it, and until no group does. */
+ * followed it. A task runs before the plan names it, and until no group does. From feature
+ * level 6 the txservers see to that themselves, and the command only states the number. */
 #include "txlayer/plan.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "chassis/chosen.h"
 #include "chassis/zones.h"
 #include "shards.h"
 
 enum { POLL_MS = 500, TOLD_MS = 5000, HEARD_MS = 2000, MEMBERS_A_SERVER_MAX = 256 };
+enum { VOTERS_S = 120 };
 
 struct change {
     struct cli *cli;
@@ -17,13 +20,19 @@ struct change {
     uint64_t revision;
     CLI_PB(JobSpec) * job;
     unsigned shards; /* of the system */
+    bool chosen;     /* the txservers have overlaid the plan with a choice of their own */
+    bool replaces;   /* a machine has left, so a member that does not answer has yet to go */
 };
 
 static CH_WAITS struct base_status plan_read(struct cli *cli, struct change *change)
 {
+    struct base_bytes choice;
     char *text;
 
     *change = (struct change){ cli, base_arena_printf(&cli->arena, TXN_PLAN_NAME, cli->cell.cell) };
+    BASE_TRY(
+        cli_name_get(cli, base_arena_printf(&cli->arena, CH_CHOSEN_NAME, cli->cell.cell), &choice));
+    change->chosen = choice.len > 0;
     BASE_TRY(cli_name_read(cli, change->path, &text, &change->revision));
     if (*text && !txn_plan_parse(text, &change->plan))
         return base_status_make(BASE_DATA_LOSS, "%s holds \"%s\", which is no plan", change->path,
@@ -34,8 +43,9 @@ static CH_WAITS struct base_status plan_read(struct cli *cli, struct change *cha
 static CH_WAITS struct base_status plan_write(struct change *change)
 {
     const struct txn_plan *plan = &change->plan;
-    const char *text = base_arena_printf(&change->cli->arena, TXN_PLAN_FORMAT, plan->servers,
-                                         plan->shards, plan->first_added);
+    const char *text =
+        base_arena_printf(&change->cli->arena, TXN_PLAN_FORMAT_ALL, plan->servers, plan->shards,
+                          plan->first_added, plan->servers_wanted, plan->shards_max);
 
     return base_status_wrap(cli_name_write(change->cli, change->path, text, &change->revision),
                             "change the shards' plan");
@@ -100,11 +110,34 @@ static long task_of(struct cli *cli, const char *target)
     return strncmp(target, job, strlen(job)) == 0 ? atol(target + strlen(job)) : -1;
 }
 
-/* These two say what is still missing. NULL: nothing. */
-static CH_WAITS const char *tasks_missing(struct cli *cli, unsigned end)
+/* What this zone's txservers say of the plan in force. */
+struct in_force {
+    unsigned servers, tasks;
+    bool can_choose;
+};
+
+static CH_WAITS struct in_force in_force_ask(struct cli *cli)
 {
+    struct in_force now = { TXN_PLAN_MEMBERS };
     struct cli_txserver *all;
-    unsigned there = 0;
+
+    for (size_t i = 0, count = cli_txservers_ask(cli, &all); i < count; i++) {
+        if (task_of(cli, all[i].task.target) < 0)
+            continue;
+        now.tasks++;
+        now.can_choose |= all[i].told && all[i].told->can_choose;
+        if (all[i].told && all[i].told->servers > now.servers)
+            now.servers = all[i].told->servers;
+    }
+    return now;
+}
+
+/* These say what is still missing. NULL: nothing. */
+static CH_WAITS const char *tasks_missing(const struct change *change)
+{
+    struct cli *cli = change->cli;
+    struct cli_txserver *all;
+    unsigned there = 0, end = change->plan.servers_wanted;
 
     for (size_t i = 0, count = cli_txservers_ask(cli, &all); i < count; i++) {
         long task = task_of(cli, all[i].task.target);
@@ -114,37 +147,91 @@ static CH_WAITS const char *tasks_missing(struct cli *cli, unsigned end)
     return there >= end ? NULL : "not all txservers run yet; strata ps shows them";
 }
 
-static CH_WAITS const char *moves_missing(struct cli *cli, const struct txn_plan *plan)
+static bool is_planned(const Strata__Txlayer__V1__ListShardsReply *told, long task)
 {
+    if (told->tasks.len)
+        return memchr(told->tasks.data, (int)task, told->tasks.len);
+    return !told->servers || task < told->servers;
+}
+
+static bool has_settled(const struct change *change, const struct cli_group *shard,
+                        const Strata__Txlayer__V1__ListShardsReply *told)
+{
+    struct cli *cli = change->cli;
+
+    for (size_t i = 0; i < shard->told->n_members; i++) {
+        const char *target = cli_str(cli, shard->told->members[i]->member->target);
+        bool answers = !change->replaces;
+
+        for (size_t k = 0; k < shard->count; k++)
+            answers |= shard->members[k].reply && strcmp(shard->members[k].target, target) == 0;
+        if (task_of(cli, target) >= 0 && !(answers && is_planned(told, task_of(cli, target))))
+            return false;
+    }
+    return cli_group_leader(shard) && !shard->told->joint;
+}
+
+static CH_WAITS const char *moves_missing(const struct change *change)
+{
+    struct cli *cli = change->cli;
+    const Strata__Txlayer__V1__ListShardsReply *first = NULL;
     struct cli_txserver *all;
     struct cli_group *shards;
     size_t count = cli_txservers_ask(cli, &all);
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && !first; i++)
+        first = task_of(cli, all[i].task.target) >= 0 ? all[i].told : NULL;
+    for (size_t i = 0; i < count && first; i++) {
         const Strata__Txlayer__V1__ListShardsReply *told = all[i].told;
         long task = task_of(cli, all[i].task.target);
 
-        if (task >= 0 &&
-            (told ? !told->settled || told->servers != plan->servers || told->shards < plan->shards
-                  : task < plan->servers))
+        if (task >= 0 && (told ? !told->settled || told->servers != first->servers ||
+                                     told->shards < change->plan.shards
+                               : is_planned(first, task)))
             return base_arena_printf(&cli->arena, "txserver/%ld %s", task,
                                      told ? "still joins or leaves shards" : "does not answer");
     }
-    count = cli_shards_ask(cli, &shards);
-    for (size_t i = 0; i < count; i++) {
-        bool done = cli_group_leader(&shards[i]) && !shards[i].told->joint;
-
-        for (size_t k = 0; plan->servers && k < shards[i].told->n_members; k++)
-            done &= task_of(cli, cli_str(cli, shards[i].told->members[k]->member->target)) <
-                    plan->servers;
-        if (!done)
+    count = first ? cli_shards_ask(cli, &shards) : 0;
+    for (size_t i = 0; i < count; i++)
+        if (!has_settled(change, &shards[i], first))
             return base_arena_printf(&cli->arena, "%s still changes its members", shards[i].name);
-    }
     return count ? NULL : "no txserver answers";
 }
 
-/* Waits until the tasks below `tasks` run. 0: until the plan is carried out. */
-static CH_WAITS struct base_status await(struct change *change, unsigned tasks)
+static CH_WAITS const char *number_missing(const struct change *change)
+{
+    struct in_force now = in_force_ask(change->cli);
+    struct change fresh;
+
+    if (base_status_drop(plan_read(change->cli, &fresh)) != BASE_OK)
+        return "no clustermaster answers";
+    if (now.servers != change->plan.servers_wanted || (fresh.chosen && now.tasks != now.servers))
+        return base_arena_printf(&change->cli->arena, "%u txservers run, and the shards use %u",
+                                 now.tasks, now.servers);
+    return moves_missing(change);
+}
+
+/* Nothing is missing either if only a further machine, or one that is down, could bring it. */
+static CH_WAITS const char *voters_missing(const struct change *change)
+{
+    struct in_force now = in_force_ask(change->cli);
+    CLI_PB(ListTasksReply) * reply;
+    unsigned tasks = 0;
+
+    if (base_status_drop(cli_tasks_list(change->cli, "txserver", &reply)) != BASE_OK)
+        return "no clustermaster answers";
+    for (size_t i = 0; i < reply->n_tasks; i++) {
+        if (reply->tasks[i]->state == CLI_TASK(LOST) || reply->tasks[i]->state == CLI_TASK(AWAY))
+            return NULL;
+        tasks += !reply->tasks[i]->for_later;
+    }
+    return tasks < (now.can_choose ? TXN_PLAN_MEMBERS : now.servers) ? NULL : moves_missing(change);
+}
+
+typedef const char *missing_fn(const struct change *change);
+
+static CH_WAITS struct base_status await(const struct change *change, missing_fn *ask,
+                                         ch_time deadline)
 {
     struct cli *cli = change->cli;
     ch_time tell_at = ch_in(cli->env, TOLD_MS * CH_MS);
@@ -153,7 +240,7 @@ static CH_WAITS struct base_status await(struct change *change, unsigned tasks)
         struct base_arena kept = cli->arena; /* the wait may be long, and each look is large */
 
         cli->arena = (struct base_arena){ 0 };
-        const char *missing = tasks ? tasks_missing(cli, tasks) : moves_missing(cli, &change->plan);
+        const char *missing = ask(change);
         bool done = !missing;
 
         if (missing && ch_now(cli->env) >= tell_at) {
@@ -165,7 +252,7 @@ static CH_WAITS struct base_status await(struct change *change, unsigned tasks)
         cli->arena = kept;
         if (done)
             return BASE_STATUS_OK;
-    } while (cli_poll(cli, POLL_MS, CH_NEVER));
+    } while (cli_poll(cli, POLL_MS, deadline));
     return base_status_make(BASE_CANCELLED,
                             "the change is not over; strata shards shows how far it is");
 }
@@ -193,15 +280,38 @@ struct base_status cli_shards_spread(struct cli *cli, unsigned servers)
                                 cli->cell.machine_count);
     BASE_TRY(change_begin(cli, &change));
     BASE_TRY(size_check(change.shards, servers));
+    change.plan.servers_wanted = servers;
+    if (change.chosen || in_force_ask(cli).can_choose) {
+        BASE_TRY(plan_write(&change));
+        return await(&change, number_missing, CH_NEVER);
+    }
     if (!change.plan.servers) /* without a plan, new tasks would join every shard */
         change.plan.servers = TXN_PLAN_MEMBERS;
     if (servers > change.job->tasks)
         BASE_TRY(job_scale(&change, servers));
-    BASE_TRY(await(&change, servers));
+    BASE_TRY(await(&change, tasks_missing, CH_NEVER));
     change.plan.servers = servers;
     BASE_TRY(plan_write(&change));
-    BASE_TRY(await(&change, 0));
+    BASE_TRY(await(&change, number_missing, CH_NEVER));
     return servers < change.job->tasks ? job_scale(&change, servers) : BASE_STATUS_OK;
+}
+
+struct base_status cli_shards_follow_machines(struct cli *cli)
+{
+    struct change change;
+
+    BASE_TRY(plan_read(cli, &change));
+    change.plan.servers_wanted = 0;
+    return plan_write(&change);
+}
+
+struct base_status cli_shards_limit(struct cli *cli, unsigned shards)
+{
+    struct change change;
+
+    BASE_TRY(plan_read(cli, &change));
+    change.plan.shards_max = shards;
+    return plan_write(&change);
 }
 
 /* Two zones must never found the same shard. So only the first zone adds shards, and it must know
@@ -236,25 +346,54 @@ struct base_status cli_shards_add(struct cli *cli, unsigned more)
 
     BASE_TRY(change_begin(cli, &change));
     BASE_TRY(founder_check(cli));
-    BASE_TRY(size_check(change.shards + more, change.plan.servers));
+    BASE_TRY(size_check(change.shards + more, in_force_ask(cli).servers));
     if (change.plan.shards < change.shards)
         change.plan.first_added = change.shards;
     change.plan.shards = change.shards + more;
     BASE_TRY(plan_write(&change));
-    return await(&change, 0);
+    return await(&change, moves_missing, CH_NEVER);
 }
 
 /* ---- for other commands ---- */
 
-struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now, uint32_t next)
+bool cli_shards_choose_tasks(struct cli *cli)
 {
+    struct base_arena kept = cli->arena; /* a drain asks again and again */
+    struct change change;
+
+    cli->arena = (struct base_arena){ 0 };
+    struct in_force now = in_force_ask(cli);
+    bool choose =
+        base_status_drop(plan_read(cli, &change)) != BASE_OK ||
+        ((change.chosen || now.can_choose) && (!now.tasks || now.tasks >= TXN_PLAN_MEMBERS));
+
+    base_arena_free(&cli->arena);
+    cli->arena = kept;
+    return choose;
+}
+
+struct base_status cli_shards_await_voters(struct cli *cli)
+{
+    return await(&(struct change){ cli, .replaces = true }, voters_missing,
+                 ch_in(cli->env, VOTERS_S * CH_S));
+}
+
+struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now, uint32_t *tasks,
+                                          bool of_file)
+{
+    uint32_t next = *tasks;
     struct change change;
 
     if (next == now)
         return BASE_STATUS_OK;
     BASE_TRY(plan_read(cli, &change));
+    if (change.chosen && of_file) {
+        *tasks = now;
+        return BASE_STATUS_OK;
+    }
     /* Under a plan more tasks do no harm. A job that was killed and submitted again needs them. */
-    if (change.plan.servers ? next > now : (next < now || next <= TXN_PLAN_MEMBERS))
+    if (!change.chosen &&
+        (change.plan.servers ? next > now : (next < now || next <= TXN_PLAN_MEMBERS)))
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
                             "refused: txserver would have %u tasks instead of %u; strata shards "
@@ -293,7 +432,7 @@ struct base_status cli_shards_loss_check(struct cli *cli, const char *machine)
     struct cli_group *shards;
 
     BASE_TRY(plan_read(cli, &change));
-    if (!change.plan.servers && !change.plan.shards)
+    if (!change.plan.servers && !change.plan.shards && !change.chosen)
         return BASE_STATUS_OK;
     struct base_arena kept = cli->arena; /* a drain asks again and again */
 
@@ -319,16 +458,19 @@ struct base_status cli_shards_drain_check(struct cli *cli, const char *name)
     unsigned others = 0;
 
     BASE_TRY(plan_read(cli, &change));
-    if (change.plan.servers <= TXN_PLAN_MEMBERS) /* the clustermaster sees to so many */
+    unsigned needed =
+        cli_shards_choose_tasks(cli) ? change.plan.servers_wanted : change.plan.servers;
+
+    if (needed <= TXN_PLAN_MEMBERS) /* the clustermaster sees to so many */
         return BASE_STATUS_OK;
     BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &reply));
     for (size_t i = 0; i < reply->n_machines; i++)
         others += reply->machines[i]->up && reply->machines[i]->mode == CLI_MACHINE(OPEN) &&
                   !base_bytes_eq_str(ch_bytes_of(reply->machines[i]->name), name);
-    if (others >= change.plan.servers)
+    if (others >= needed)
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
                             "machine %s cannot be drained: the shards need %u machines; first "
                             "start another one, or run strata shards servers %u",
-                            name, change.plan.servers, others);
+                            name, needed, others);
 }

@@ -354,7 +354,20 @@ static CH_WAITS int shards_add(struct cli *cli, const struct cli_args *args)
 
 static CH_WAITS int shards_servers(struct cli *cli, const struct cli_args *args)
 {
+    if (strcmp(args->words[0], "auto") == 0)
+        return cli_exit(cli, cli_shards_follow_machines(cli));
     return plan(cli, args, false);
+}
+
+static CH_WAITS int shards_limit(struct cli *cli, const struct cli_args *args)
+{
+    const struct cli_flag word = { "shards limit", CLI_NUMBER, .min = 1,
+                                   .max = TXN_PLAN_SHARDS_MAX };
+    int64_t number = 0;
+
+    if (strcmp(args->words[0], "auto") != 0 && !cli_value_parse(&word, args->words[0], &number))
+        return CLI_USAGE;
+    return cli_exit(cli, cli_shards_limit(cli, (unsigned)number));
 }
 
 const struct cli_command cli_shard_commands[] = {
@@ -367,6 +380,11 @@ const struct cli_command cli_shard_commands[] = {
                  "zones the command fails, and names that zone." },
     { "shards servers", "N", "Run N txservers and distribute the shards over them",
       "shards servers 5", shards_servers, CLI_CLUSTER,
-      .details = "Each txserver needs a machine of its own." },
+      .details = "Each txserver needs a machine of its own. The number stays until you give auto "
+                 "for N, which lets it follow the machines." },
+    { "shards limit", "N", "Let automatic scaling add shards only up to N in all", "shards limit 4",
+      shards_limit, CLI_CLUSTER,
+      .details = "No shard is removed. With auto for N, the only limit is two shards for each "
+                 "txserver. With several zones, the first zone's limit counts." },
     { 0 },
 };

@@ -38,6 +38,13 @@ void cli_copies_warn(const char *zone);
 /* ---- plan.c: strata shards servers N, strata shards add N ---- */
 struct base_status cli_shards_spread(struct cli *cli, unsigned servers) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_shards_add(struct cli *cli, unsigned more) CH_WAITS BASE_MUST_CHECK;
+struct base_status cli_shards_follow_machines(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+/* 0: no limit. */
+struct base_status cli_shards_limit(struct cli *cli, unsigned shards) CH_WAITS BASE_MUST_CHECK;
+/* Whether the txservers leave a drained machine by themselves. True as well when that is unknown. */
+bool cli_shards_choose_tasks(struct cli *cli) CH_WAITS;
+/* Waits until the members that replace those of a machine vote, but for two minutes at most. */
+struct base_status cli_shards_await_voters(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- trust.c: zones that are fleets ---- */
 /* Takes at most CLI_ZONES_MAX contexts. */

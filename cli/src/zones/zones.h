@@ -13,9 +13,10 @@ const char *cli_shards_led(struct cli *cli, const struct cli_group *shards, size
                            const char *zone);
 /* Takes the zone's txservers out of all shards' groups. */
 struct base_status cli_shards_leave(struct cli *cli, const char *zone) CH_WAITS BASE_MUST_CHECK;
-/* Refuses a change of the number of txservers that `strata shards servers` must make. */
-struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now,
-                                          uint32_t next) CH_WAITS BASE_MUST_CHECK;
+/* Refuses a change of the number of txservers that `strata shards servers` must make. Once the
+ * txservers choose their tasks, a job file's number is replaced by the present one. */
+struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now, uint32_t *tasks,
+                                          bool of_file) CH_WAITS BASE_MUST_CHECK;
 /* Refuses a drain that would leave a txserver without a machine. */
 struct base_status cli_shards_drain_check(struct cli *cli,
                                           const char *name) CH_WAITS BASE_MUST_CHECK;

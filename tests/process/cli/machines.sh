@@ -65,6 +65,9 @@ shows 'shard-4' shards add 1
 
 step "drain m2"
 shows 'm2 is empty' machine drain m2
+"$strata" shards | tail -n +2 | grep -vE '^[^(]*\(voter[^(]*\(voter[^(]*$' && fail "a shard lacks a voter after the drain"
+"$strata" job update "$(dirname "$strata")/jobs/txserver.yaml" || fail "the job file of txservers with a gap"
+refuses 'strata shards servers' job scale txserver 4
 three_masters m2
 "$strata" ps | awk '$2 == "m2"' | grep . && fail "m2 has tasks"
 refuses 'switch it off first' machine forget m2 --yes
