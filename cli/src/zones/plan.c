@@ -113,7 +113,7 @@ static long task_of(struct cli *cli, const char *target)
 /* What this zone's txservers say of the plan in force. */
 struct in_force {
     unsigned servers, tasks;
-    bool can_choose;
+    bool heard, can_choose;
 };
 
 static CH_WAITS struct in_force in_force_ask(struct cli *cli)
@@ -125,6 +125,7 @@ static CH_WAITS struct in_force in_force_ask(struct cli *cli)
         if (task_of(cli, all[i].task.target) < 0)
             continue;
         now.tasks++;
+        now.heard |= !all[i].silent;
         now.can_choose |= all[i].told && all[i].told->can_choose;
         if (all[i].told && all[i].told->servers > now.servers)
             now.servers = all[i].told->servers;
@@ -363,9 +364,8 @@ bool cli_shards_choose_tasks(struct cli *cli)
 
     cli->arena = (struct base_arena){ 0 };
     struct in_force now = in_force_ask(cli);
-    bool choose =
-        base_status_drop(plan_read(cli, &change)) != BASE_OK ||
-        ((change.chosen || now.can_choose) && (!now.tasks || now.tasks >= TXN_PLAN_MEMBERS));
+    bool choose = base_status_drop(plan_read(cli, &change)) != BASE_OK || !now.heard ||
+                  ((change.chosen || now.can_choose) && now.tasks >= TXN_PLAN_MEMBERS);
 
     base_arena_free(&cli->arena);
     cli->arena = kept;

@@ -41,7 +41,7 @@ struct base_status cli_shards_add(struct cli *cli, unsigned more) CH_WAITS BASE_
 struct base_status cli_shards_follow_machines(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 /* 0: no limit. */
 struct base_status cli_shards_limit(struct cli *cli, unsigned shards) CH_WAITS BASE_MUST_CHECK;
-/* Whether the txservers leave a drained machine by themselves. True as well when that is unknown. */
+/* Whether the txservers leave a drained machine by themselves. True too if that is unknown. */
 bool cli_shards_choose_tasks(struct cli *cli) CH_WAITS;
 /* Waits until the members that replace those of a machine vote, but for two minutes at most. */
 struct base_status cli_shards_await_voters(struct cli *cli) CH_WAITS BASE_MUST_CHECK;

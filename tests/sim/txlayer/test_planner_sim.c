@@ -70,7 +70,7 @@ static CH_WAITS void unneeded_check(const struct world_server *server)
     }
 }
 
-/* `task` is NULL if no machine that is on has this index. Each placement gets an empty directory. */
+/* `task` is NULL if no machine that is on has this index. A placement gets an empty directory. */
 static CH_WAITS void task_follow(size_t z, size_t index, CLU_PB(Task) * task)
 {
     struct zone *zone = &zones[z];
