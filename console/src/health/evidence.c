@@ -377,7 +377,7 @@ static void plan_ask(void *arg)
                     ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE), q->arena, &entry));
 
     if (code == BASE_OK && txn_plan_parse(base_bytes_cstr(q->arena, entry.value), &plan))
-        q->seen.txservers_fixed = plan.servers > 0;
+        q->seen.txservers_fixed = plan.servers_wanted > 0;
 }
 
 static CH_WAITS void inquire(struct inquiry *q)
