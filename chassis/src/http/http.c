@@ -111,6 +111,11 @@ struct base_status ch__http_adopt(struct ch_http_server *server, int fd)
     return BASE_STATUS_OK;
 }
 
+void ch__http_end_keep_alive(struct ch_http_server *server)
+{
+    __atomic_store_n(&server->no_keep_alive, true, __ATOMIC_RELAXED);
+}
+
 /* On a helper thread: lets the last replies out, then ends the daemon (which joins its thread). */
 static void daemon_stop(void *arg)
 {

@@ -201,6 +201,8 @@ static enum MHD_Result respond(struct exchange *exchange, int code, struct MHD_R
                                 header(exchange, "Origin"));
         MHD_add_response_header(response, "Vary", "Origin");
     }
+    if (__atomic_load_n(&exchange->server->no_keep_alive, __ATOMIC_RELAXED))
+        MHD_add_response_header(response, "Connection", "close");
     enum MHD_Result result = MHD_queue_response(exchange->connection, (unsigned)code, response);
     MHD_destroy_response(response);
     return result;
@@ -239,7 +241,8 @@ static enum MHD_Result send_grpc_refusal(struct exchange *exchange)
 }
 
 /* A client that sends protobuf reads every error as a google.rpc.Status: a code, then a text.
- * A page behind a proxy can show why it is kept out only if that comes as JSON. */
+ * A page behind a proxy can show why it is kept out only if that comes as JSON, and
+ * Google's clients retry a 503 by the status in its JSON. */
 static enum MHD_Result send_refusal(struct exchange *exchange)
 {
     static const char protobuf[] = "application/x-protobuf", json[] = "application/json";
@@ -254,7 +257,8 @@ static enum MHD_Result send_refusal(struct exchange *exchange)
         base_buf_printf(&reply.body, "\x08%c\x12", code);
         base_buf_put_varint(&reply.body, strlen(exchange->refusal_text));
         base_buf_put_str(&reply.body, exchange->refusal_text);
-    } else if (exchange->refusal == 403 && strncmp(type, json, sizeof(json) - 1) == 0) {
+    } else if (exchange->refusal == 503 ||
+               (exchange->refusal == 403 && strncmp(type, json, sizeof(json) - 1) == 0)) {
         struct base_status why = base_status_make(
             code, "%.*s", (int)strcspn(exchange->refusal_text, "\n"), exchange->refusal_text);
         ch_http_fail(&reply, exchange->refusal, &why);
@@ -394,9 +398,7 @@ static void posted(struct ch_post *post)
     if (!base_failed(status))
         return;
     ch_count(exchange->server->refused, 1);
-    exchange->reply.code = 503;
-    exchange->reply.content_type = "text/plain; charset=utf-8";
-    base_buf_printf(&exchange->reply.body, "%s\n", base_status_text(&status));
+    refuse(exchange, 503, base_arena_printf(&exchange->arena, "%s\n", base_status_text(&status)));
     base_status_free(&status);
     resume(exchange);
 }
@@ -511,7 +513,7 @@ enum MHD_Result ch__http_access(void *server, struct MHD_Connection *connection,
         body_decode(exchange);
         return exchange->refusal ? send_refusal(exchange) : hand_over(exchange);
     case ANSWERED: {
-        enum MHD_Result result = send_reply(exchange);
+        enum MHD_Result result = exchange->refusal ? send_refusal(exchange) : send_reply(exchange);
         let_go(exchange); /* the client decides how long the exchange lasts from here */
         return result;
     }

@@ -32,13 +32,16 @@ struct ch_http_server {
     pthread_mutex_t mutex;
     pthread_cond_t idle;
     bool stopping;
-    size_t suspended; /* connections parked for the loop */
-    size_t exchanges; /* requests begun and not completed */
+    bool no_keep_alive; /* atomic */
+    size_t suspended;   /* connections parked for the loop */
+    size_t exchanges;   /* requests begun and not completed */
 };
 
 /* Takes over a connected socket, whose first bytes may have been peeked at. It owns the descriptor
  * in every case. */
 struct base_status ch__http_adopt(struct ch_http_server *server, int fd) BASE_MUST_CHECK;
+/* Each further reply closes its connection. */
+void ch__http_end_keep_alive(struct ch_http_server *server);
 
 /* ---- http_exchange.c: MHD's callbacks ---- */
 void *ch__http_begin(void *server, const char *uri, struct MHD_Connection *connection);

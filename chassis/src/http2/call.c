@@ -93,6 +93,7 @@ static void give_up(struct ch_tcall *call)
 {
     call->over = call->ended = true;
     ch_timer_clear(&call->expiry);
+    ch_timer_clear(&call->dismissal);
     tell_cancelled(call);
     ch__h2_call_wake(call);
 }

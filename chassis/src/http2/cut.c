@@ -51,3 +51,40 @@ void ch__h2_cut_end(struct ch_tcall *call)
     call->cut = CH__H2_WHOLE;
     call->unsent = 0;
 }
+
+/* ---- streams that their clients resume ---- */
+
+/* A load balancer may cut the connections a second after the port has closed. A server that stays
+ * gives a stream more time to end by itself. */
+static const ch_time STOPPING_GRACE = 700 * CH_MS, STAYING_GRACE = 10 * CH_S;
+
+static void dismiss(struct ch_timer *timer)
+{
+    struct ch_tcall *call =
+        (struct ch_tcall *)((char *)timer - offsetof(struct ch_tcall, dismissal));
+    if (!call->over)
+        ch__h2_call_abort(call, BASE_UNAVAILABLE, "this connection ends: resume on a new one");
+}
+
+static void dismiss_later(struct ch_tcall *call)
+{
+    const struct ch_tlistener *listener = call->connection->listener;
+    if (call->resumable && !call->over && (listener->draining || call->connection->gone_away))
+        ch_timer_set(&call->dismissal,
+                     ch_in(listener->env, listener->draining ? STOPPING_GRACE : STAYING_GRACE),
+                     dismiss);
+}
+
+void ch__h2_cut_resumable(struct ch__h2_connection *connection)
+{
+    for (struct ch_tcall *call = LIST_FIRST(&connection->calls); call; call = LIST_NEXT(call, link))
+        dismiss_later(call);
+}
+
+void ch__http2_call_set_resumable(struct ch_tcall *call)
+{
+    if (call->resumable)
+        return;
+    call->resumable = true;
+    dismiss_later(call);
+}

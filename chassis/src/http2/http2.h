@@ -28,6 +28,8 @@ void ch__http2_adopt(struct ch_tlistener *listener, const struct ch__http2_clien
 /* Sends a graceful GOAWAY on the call's connection. The client makes later calls on a new
  * connection, and this one stays open for as long as it has calls. */
 void ch__http2_ask_to_reconnect(struct ch_tcall *call);
+/* See ch_call_set_resumable. */
+void ch__http2_call_set_resumable(struct ch_tcall *call);
 /* For a client that no listener gets. */
 void ch__http2_client_close(const struct ch__http2_client *client);
 

@@ -98,6 +98,8 @@ struct ch_tcall {
     bool ended;    /* its stream is closed, or it was aborted: nobody waits for it any more */
     struct ch_wait_list waiters;
     struct ch_timer expiry;
+    struct ch_timer dismissal; /* cuts it, if it is resumable */
+    bool resumable;
     ch_time deadline;
     void (*on_cancel)(void *self);
     void *on_cancel_self;
@@ -183,6 +185,8 @@ void ch__h2_cut_begin(struct ch_tcall *call, enum base_code code, const char *te
 void ch__h2_cut_strand(struct ch_tcall *call);
 /* The stream has closed. */
 void ch__h2_cut_end(struct ch_tcall *call);
+/* The client is asked to reconnect, so the streams that it can resume end after a while. */
+void ch__h2_cut_resumable(struct ch__h2_connection *connection);
 
 /* ---- listener.c ---- */
 void ch__h2_listener_drain(struct ch_tlistener *listener);

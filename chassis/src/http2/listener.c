@@ -52,7 +52,10 @@ void ch__h2_listener_drain(struct ch_tlistener *listener)
         return;
     listener->draining = true;
     LIST_FOREACH(connection, &listener->connections, link)
-    ch__h2_connection_drain(connection);
+    {
+        ch__h2_connection_drain(connection);
+        ch__h2_cut_resumable(connection);
+    }
 }
 
 static CH_WAITS void wait_for_clients(struct ch_tlistener *listener, ch_time most)

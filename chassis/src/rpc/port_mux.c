@@ -49,6 +49,7 @@ enum {
     FILES_PER_PLAIN_INNER = 2,     /* half of the descriptors stay for the process's own work */
     FILES_PER_CONNECTION = 4,      /* of a TLS client three, and some to spare */
     PAUSE_MS = 100,
+    HANDSHAKES_MS = 300,  /* for those that have begun when the port closes */
     RENEW_MS = 1000,      /* the certificate's files are looked at so often at most */
     REFUSED_MS = 10000,   /* a log line about refused clients comes so often at most */
     LAST_BYTES_MS = 1000, /* for clients to take what a server that stops has sent */
@@ -78,8 +79,9 @@ struct ch_mux {
     int inbox; /* of connections that an emulator has accepted; -1: none */
     struct ch__port_share sharing;
     size_t posts;
-    enum { SERVING, CLOSING, ENDING } order; /* the loop's to the thread */
-    bool stopped;                            /* the loop's */
+    enum { SERVING, REFUSING, CLOSING, ENDING } order; /* the loop's to the thread */
+    bool stopped;                                      /* the loop's */
+    bool settled; /* the thread's to the loop: the port is closed, and no connection is SILENT */
     /* The thread's: */
     struct conn waited_for, open, over; /* list heads; waited_for: the sooner ends first */
     struct ch__shares shares;
@@ -417,7 +419,7 @@ static void conn_begin(struct ch_mux *mux, int fd, const struct sockaddr_storage
     look(mux, conn, false);
 }
 
-static void accept_one(struct ch_mux *mux, int listener)
+static bool accept_one(struct ch_mux *mux, int listener)
 {
     struct sockaddr_storage client = { 0 };
     socklen_t len = sizeof(client);
@@ -427,13 +429,14 @@ static void accept_one(struct ch_mux *mux, int listener)
             port_watch(mux, false);
             mux->resume_ms = now_ms() + PAUSE_MS;
         }
-        return;
+        return false;
     }
     if (mux->sharing.offer >= 0) { /* so the tasks take connections in turn */
         port_watch(mux, false);
         port_watch(mux, true);
     }
     conn_begin(mux, fd, &client);
+    return true;
 }
 
 static void take_one(struct ch_mux *mux)
@@ -463,14 +466,28 @@ static void obey(struct ch_mux *mux)
 {
     uint64_t count;
     (void)!read(mux->wake, &count, sizeof(count));
-    if (__atomic_load_n(&mux->order, __ATOMIC_ACQUIRE) == ENDING)
+    int order = __atomic_load_n(&mux->order, __ATOMIC_ACQUIRE);
+    if (order == ENDING)
         mux->end_ms = now_ms() + LAST_BYTES_MS;
+    for (size_t i = 0; order == REFUSING && i < mux->port.count; i++)
+        for (int n = 0; n < SOMAXCONN && accept_one(mux, mux->port.fds[i]); n++)
+            continue; /* the close would reset the backlog's connections */
     port_close(mux);
+    if (order == REFUSING)
+        return;
     for (struct conn *conn = mux->waited_for.next, *next; conn != &mux->waited_for; conn = next) {
         next = conn->next;
         if (conn->state == SILENT)
             conn_end(mux, conn);
     }
+}
+
+static bool any_silent(const struct ch_mux *mux)
+{
+    for (struct conn *conn = mux->waited_for.next; conn != &mux->waited_for; conn = conn->next)
+        if (conn->state == SILENT)
+            return true;
+    return false;
 }
 
 static void expire(struct ch_mux *mux)
@@ -531,6 +548,8 @@ static void *mux_thread(void *arg)
                 conn_event(mux, ptr, events[i].events);
         }
         expire(mux);
+        if (mux->port.count == 0 && !any_silent(mux))
+            __atomic_store_n(&mux->settled, true, __ATOMIC_RELEASE);
         free_over(mux);
     }
     end_all(mux, &mux->open);
@@ -615,6 +634,19 @@ static void order(struct ch_mux *mux, int order)
     uint64_t one = 1;
     __atomic_store_n(&mux->order, order, __ATOMIC_RELEASE);
     BASE_ASSERT(write(mux->wake, &one, sizeof(one)) == sizeof(one));
+}
+
+void ch__mux_close_port(struct ch_mux *mux)
+{
+    ch_time deadline = ch_in(mux->env, HANDSHAKES_MS * CH_MS);
+    if (mux->order != SERVING)
+        return;
+    order(mux, REFUSING);
+    while (ch_sleep_until(mux->env, ch_in(mux->env, CH_MS)) == CH_TIMEOUT &&
+           ch_now(mux->env) < deadline)
+        if (__atomic_load_n(&mux->settled, __ATOMIC_ACQUIRE) &&
+            __atomic_load_n(&mux->posts, __ATOMIC_ACQUIRE) == 1) /* the mux's own reference */
+            return;
 }
 
 void ch__mux_stop(struct ch_mux *mux)

@@ -22,6 +22,9 @@ struct ch__mux_options {
  * gets "host:port". */
 struct base_status ch__mux_start(struct ch_env *env, const struct ch__mux_options *options,
                                  char bound[128], struct ch_mux **mux) CH_WAITS BASE_MUST_CHECK;
+/* Closes the port, and waits a moment for the accepted connections to reach their servers. A client
+ * whose handshake breaks would fail its calls. Again: nothing. */
+void ch__mux_close_port(struct ch_mux *mux) CH_WAITS;
 /* Stops accepting: closes the port, and the connections that have not said what they are. TLS
  * clients of the two servers stay connected. Again: nothing. */
 void ch__mux_stop(struct ch_mux *mux);

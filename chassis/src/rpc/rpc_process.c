@@ -146,6 +146,7 @@ static struct base_status check_health(void *self, struct ch_call *call, const v
     ch_degraded_set(server->env, (struct ch_condition){ request->degraded, request->lossy },
                     ch_bytes_of(request->degraded_hosts));
     ch__symptoms_take(server->env, symptoms);
+    server->finish_by = request->finish_ms ? ch_in(server->env, request->finish_ms * CH_MS) : 0;
     reply->serving = server->serving;
     reply->disk_us = (uint64_t)(symptoms->disk / CH_US);
     reply->unreached = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, CH__UNREACHED_MAX);

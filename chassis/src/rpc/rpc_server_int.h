@@ -112,6 +112,7 @@ struct ch_server {
     ch_time shared_until;      /* another project has called lately */
     size_t strangers;          /* calls without a project's place or a line on the roster */
     bool serving, stopping;
+    ch_time finish_by; /* chassis/leave.h */
     struct ch_method reflection_alpha;
     uint64_t turned_away; /* calls that came while it stopped */
     struct ch_cond health_changed;

@@ -12,6 +12,7 @@
  * 3. All that a service needs is in struct ch__service in its env. So many can run in one process
  *    in the simulator, without signals, admin port or stderr. */
 #include "chassis/handoff.h"
+#include "chassis/leave.h"
 #include "chassis/net.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
@@ -443,6 +444,10 @@ static void down_fiber(void *arg)
     struct ch_server *server = service->server;
     if (server) {
         ch_server_set_serving(server, false);
+        /* A load balancer will soon cut the connections. Without one, clients may have no other
+         * endpoint, and are served for as long as possible. */
+        if (ch_now(env) < server->readiness.passing_until)
+            ch_server_dismiss_clients(server);
         if (service->up && service->def->retire)
             service->def->retire(service->self);
         if (service->own_group)

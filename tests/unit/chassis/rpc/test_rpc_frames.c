@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/codec.h"
+#include "chassis/leave.h"
 #include "chassis/rights.h"
 #include "chassis/usage.h"
 #include "http2/http2_int.h"
@@ -358,6 +359,29 @@ RPC_TEST_REAL(a_call_behind_the_last_goaway_does_not_run)
     base_buf_free(&out);
     ECHO_AWAIT(t, LIST_FIRST(&listener->connections)->half_shut && t->server->call_count == 0);
     cr_assert_eq(t->calls, 0);
+    close(fd);
+}
+
+/* A client that is dismissed just as it connects is still served. Its resumable call
+ * ends, its other call goes on, and so do the cluster's own calls. */
+RPC_TEST_REAL(dismissed_clients_keep_the_calls_that_they_cannot_resume)
+{
+    struct base_buf out = { 0 };
+    t->server_options.front = "127.0.0.1:0";
+    echo_connect(t);
+    int fd = connect_from("127.0.0.1", ch_server_front(t->server));
+    put_greeting(&out);
+    for (uint32_t stream = 1; stream <= 3; stream += 2) {
+        put_begin(&out, stream, HEALTH_WATCH);
+        put_frame(&out, DATA, END_STREAM, stream, BASE_BYTES_LIT("\0\0\0\0\0"));
+    }
+    cr_assert_eq(send(fd, out.data, out.len, 0), (ssize_t)out.len);
+    base_buf_free(&out);
+    ch_server_dismiss_clients(t->server);
+    ECHO_AWAIT(t, t->server->call_count == 2);
+    ch_call_set_resumable(t->server->calls);
+    ECHO_AWAIT(t, t->server->call_count == 1);
+    check_served(t);
     close(fd);
 }
 

@@ -314,6 +314,7 @@ static CH_WAITS void unread(struct session *session)
     int fd = dial(ch_http_address(session->server), 1);
     ch_offload(session->env, leave_unread, &fd);
     answers(session, large, "HTTP/1.1 503");
+    answers(session, large, "\"status\":\"UNAVAILABLE\"}}");
     answers(session, "GET /small HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n", "HTTP/1.1 200");
     close(fd);
     while (!strstr(ask(session, base_bytes_str(large)), "HTTP/1.1 200"))
