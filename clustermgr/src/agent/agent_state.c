@@ -269,7 +269,11 @@ static bool is_rival(const void *self, const struct base_buf *environ_text)
 {
     const struct rival *rival = self;
     const char *incarnation = ch_process_variable(environ_text, "STRATA_INCARNATION");
+    const char *sockets = getenv("STRATA_SOCKETS");
 
+    /* Hosts that are network namespaces see each other's processes, but share no port. */
+    if (sockets && !environ_is(environ_text, "STRATA_SOCKETS", sockets))
+        return false;
     return *incarnation && strtoull(incarnation, NULL, 10) < rival->incarnation &&
            environ_is(environ_text, "STRATA_TASK", rival->task) &&
            environ_is(environ_text, "STRATA_CELL_ID", rival->cell);

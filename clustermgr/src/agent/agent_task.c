@@ -23,6 +23,10 @@
 #include "grpc/health/v1/health.strata.h"
 
 enum { PORTS_POLL_MS = 20, HEALTH_FIRST_MS = 50 };
+/* The task of a job that serves clients gets so long for its transactions or tablets, on top of
+ * CLU_STOP_GRACE_MS. Nothing waits for a task that has left this machine, but the successor of
+ * a replaced one does. */
+enum { FINISH_REMOVED_MS = 60000, FINISH_REPLACED_MS = 2000 };
 
 struct life {
     struct clu_agent_task *task;
@@ -169,16 +173,53 @@ static void exit_describe(struct clu_agent_task *task)
     clu__str_set(&task->last_exit, base_bytes_str(text));
 }
 
+static uint32_t finish_ms_of(const struct clu_agent_task *task)
+{
+    if (task->assignment->spec->front.len == 0 || !*task->endpoint || task->agent->draining)
+        return 0;
+    return task->wanted ? FINISH_REPLACED_MS : FINISH_REMOVED_MS;
+}
+
+/* Tells the task how long it may take (chassis/leave.h). Returns when it is to be killed. */
+static CH_WAITS ch_time finish_grant(struct life *life, uint32_t finish_ms)
+{
+    const struct ch_method *methods = strata__chassis__v1__process__service.methods;
+    CLU_NAMES_PB(CheckHealthRequest) request = STRATA__CHASSIS__V1__CHECK_HEALTH_REQUEST__INIT;
+    struct ch_call_options options = { .deadline = ch_in(life->env, CLU_HEALTH_TIMEOUT_MS * CH_MS),
+                                       .no_retry = true };
+    struct ch_client *client = ch_client_new(life->env, life->task->endpoint, NULL);
+    struct base_arena arena = { 0 };
+    void *reply;
+
+    clu__probes_tell_task(life->task->agent, &request, &arena);
+    request.finish_ms = finish_ms;
+    if (base_status_drop(ch_client_call(client,
+                                        &methods[STRATA__CHASSIS__V1__PROCESS__CHECK_HEALTH],
+                                        &request, &options, &arena, &reply)) != BASE_OK)
+        finish_ms = 0;
+    ch_client_free(client);
+    base_arena_free(&arena);
+    return ch_in(life->env, (finish_ms + CLU_STOP_GRACE_MS) * CH_MS);
+}
+
 /* Sends SIGTERM, then SIGKILL, and waits for the end. A cancel (the agent stops) only ends the
  * wait. */
 static CH_WAITS void process_stop(struct life *life)
 {
     struct clu_agent_task *task = life->task;
-    ch_time deadline = ch_in(life->env, CLU_STOP_GRACE_MS * CH_MS);
+    uint32_t finish_ms = finish_ms_of(task);
+    ch_time deadline =
+        finish_ms ? finish_grant(life, finish_ms) : ch_in(life->env, CLU_STOP_GRACE_MS * CH_MS);
     bool killed = false;
 
-    base_status_drop(ch_process_signal(task->run->process, SIGTERM));
+    if (!task->run->exited)
+        base_status_drop(ch_process_signal(task->run->process, SIGTERM));
     while (!task->run->exited) {
+        if (finish_ms_of(task) < finish_ms) { /* the task returns, or the machine shuts down */
+            finish_ms = finish_ms_of(task);
+            deadline = finish_grant(life, finish_ms);
+            continue;
+        }
         enum ch_outcome outcome = ch_cond_wait(&task->changed, killed ? CH_NEVER : deadline);
 
         if (outcome == CH_CANCELLED)
