@@ -65,6 +65,7 @@ struct qry_server {
     ch_time started;
     bool sees_operations;          /* unfinished ones, at its last look (resume.h) */
     struct ch_client_cache *peers; /* the job's other tasks, as needed (pass.c) */
+    bool leaving;                  /* its peers begin the new transactions (leave.h) */
     struct build *builds;          /* under way here (build.c) */
     struct qry_changed *changed;   /* databases written to lately (upkeep.c) */
     struct qry_changed *expiring;  /* those of them that got an unindexed expiry */

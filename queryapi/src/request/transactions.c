@@ -167,12 +167,21 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
 }
 
 bool qry_transaction_elsewhere(const struct qry_transactions *all, struct base_bytes token,
-                               uint32_t *task)
+                               struct qry_process *owner)
 {
     if (token.len != QRY_TOKEN_LEN || token.data[0] != 'T' || token.data[1] != READ_WRITE)
         return false;
-    *task = base_get_le32(token.data + 42) - 1;
-    return *task < QRY_TASKS_MAX && *task != all->task;
+    owner->task = base_get_le32(token.data + 42) - 1;
+    owner->instance = base_get_le64(token.data + 2);
+    return owner->task < QRY_TASKS_MAX && owner->instance != all->instance;
+}
+
+bool qry_transactions_any_open(const struct qry_transactions *all)
+{
+    for (const struct qry_transaction *state = all->all; state; state = state->hh.next)
+        if (!state->read_only && state->phase == OPEN)
+            return true;
+    return false;
 }
 
 static bool expired(const struct qry_transaction *state, ch_time now)

@@ -94,9 +94,16 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
                                          bool read_only, uint64_t timestamp,
                                          struct base_bytes previous, struct base_arena *arena,
                                          struct base_bytes *token) BASE_MUST_CHECK;
-/* True when another task, *task, has the state of a read-write transaction. */
+/* The process that began a transaction. */
+struct qry_process {
+    uint32_t task;
+    uint64_t instance;
+};
+/* True when another process has the state of a read-write transaction. */
 bool qry_transaction_elsewhere(const struct qry_transactions *all, struct base_bytes token,
-                               uint32_t *task);
+                               struct qry_process *owner);
+/* Whether a transaction is open that cannot go on without this process. */
+bool qry_transactions_any_open(const struct qry_transactions *all);
 /* INVALID_ARGUMENT: not a token, or the transaction is over. ABORTED: its reads are lost. Give the
  * hold back with qry_transaction_release. `may_have_committed` and `id` are right after a failure
  * too. */

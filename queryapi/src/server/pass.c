@@ -2,26 +2,36 @@
  * Naming knows where that task is. */
 #include "pass.h"
 
-#include <stdio.h>
+#include "leave.h"
 
 typedef Google__Datastore__V1__RollbackRequest rollback_request;
 
-static struct base_bytes token_in(const qry_read_options *options)
+#define OPTION(name) GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_##name
+
+static const qry_read_options *read_options_of(const struct qry_method *method, const void *message)
 {
-    bool has = options && options->consistency_type_case ==
-                              GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_TRANSACTION;
-    return has ? ch_bytes_of(options->transaction) : BASE_BYTES_EMPTY;
+    if (method->run == qry_lookup)
+        return ((const qry_lookup_request *)message)->read_options;
+    if (method->run == qry_run_query)
+        return ((const qry_run_query_request *)message)->read_options;
+    if (method->run == qry_run_aggregation_query)
+        return ((const qry_aggregate_request *)message)->read_options;
+    return NULL;
+}
+
+static bool begins_transaction(const struct qry_method *method, const void *message)
+{
+    const qry_read_options *options = read_options_of(method, message);
+    return method->run == qry_begin_transaction ||
+           (options && options->consistency_type_case == OPTION(NEW_TRANSACTION));
 }
 
 /* The transaction that a request is part of, or empty. */
 static struct base_bytes token_of(const struct qry_method *method, const void *message)
 {
-    if (method->run == qry_lookup)
-        return token_in(((const qry_lookup_request *)message)->read_options);
-    if (method->run == qry_run_query)
-        return token_in(((const qry_run_query_request *)message)->read_options);
-    if (method->run == qry_run_aggregation_query)
-        return token_in(((const qry_aggregate_request *)message)->read_options);
+    const qry_read_options *options = read_options_of(method, message);
+    if (options && options->consistency_type_case == OPTION(TRANSACTION))
+        return ch_bytes_of(options->transaction);
     if (method->run == qry_rollback)
         return ch_bytes_of(((const rollback_request *)message)->transaction);
     const qry_commit_request *commit = method->run == qry_commit ? message : NULL;
@@ -31,36 +41,57 @@ static struct base_bytes token_of(const struct qry_method *method, const void *m
                : BASE_BYTES_EMPTY;
 }
 
-static struct ch_client *peer(struct qry_server *server, uint32_t task)
+/* `target` is a name, an address, or NULL if there is no such server. */
+static CH_WAITS struct base_status pass_to(const char *target, struct qry_request *request,
+                                           const struct qry_method *method, const void *message,
+                                           void **reply, bool *passed)
 {
-    char target[128];
-    struct ch_client_options options = { .resolver = ch_naming_resolver(server->naming),
-                                         .no_retry = true };
-    if (!server->peers)
-        server->peers = ch_client_cache_new(server->env, &options);
-    snprintf(target, sizeof(target), "/%s/%s/%u", server->cell, server->job, task);
-    return ch_client_cache_get(server->peers, base_bytes_str(target));
-}
-
-struct base_status qry_pass(struct qry_server *server, const struct qry_method *method,
-                            const void *message, struct base_arena *arena, ch_time deadline,
-                            void **reply, bool *passed)
-{
-    struct base_bytes token = token_of(method, message);
-    uint32_t task;
-    *passed = false;
-    if (!server->naming || !qry_transaction_elsewhere(&server->transactions, token, &task))
+    struct qry_server *server = request->server;
+    if (!target)
         return BASE_STATUS_OK;
+    struct ch_client_options peers = { .resolver = ch_naming_resolver(server->naming),
+                                       .no_retry = true };
+    if (!server->peers)
+        server->peers = ch_client_cache_new(server->env, &peers);
     struct ch_metadata mark = { QRY_PASSED, BASE_BYTES_LIT("1") };
-    struct ch_call_options options = { .deadline = deadline,
+    struct ch_call_options options = { .deadline = request->deadline,
                                        .no_retry = true,
                                        .forwards = true,
                                        .metadata = &mark,
                                        .metadata_count = 1 };
     struct base_status status =
-        ch_client_call(peer(server, task), qry_method_of(method), message, &options, arena, reply);
+        ch_client_call(ch_client_cache_get(server->peers, base_bytes_str(target)),
+                       qry_method_of(method), message, &options, request->arena, reply);
     *passed = status.code != BASE_UNAVAILABLE;
     if (!*passed)
         base_status_free(&status);
     return status;
+}
+
+struct base_status qry_pass(struct qry_request *request, const struct qry_method *method,
+                            const void *message, bool from_peer, void **reply, bool *passed)
+{
+    struct qry_server *server = request->server;
+    struct base_arena *arena = request->arena;
+    struct qry_process owner;
+    *passed = false;
+    if (server->leaving && !from_peer && begins_transaction(method, message))
+        return pass_to(qry_staying_peer(server, arena), request, method, message, reply, passed);
+    if (!server->naming ||
+        !qry_transaction_elsewhere(&server->transactions, token_of(method, message), &owner))
+        return BASE_STATUS_OK;
+    if (owner.task != server->transactions.task) {
+        if (from_peer)
+            return BASE_STATUS_OK;
+        const char *task =
+            base_arena_printf(arena, "/%s/%s/%u", server->cell, server->job, owner.task);
+        struct base_status status = pass_to(task, request, method, message, reply, passed);
+        if (*passed)
+            return status;
+    }
+    const char *address = qry_leaving_peer(server, owner, method->run != qry_rollback, arena);
+    /* The name of a process that was killed lasts a moment, and its successor has its port. */
+    if (address && strcmp(address, ch_server_address(server->rpc)) == 0)
+        return BASE_STATUS_OK;
+    return pass_to(address, request, method, message, reply, passed);
 }

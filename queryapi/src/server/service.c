@@ -16,6 +16,7 @@
 #include "control.h"
 #include "find/declared.h"
 #include "ledger/ledger.h"
+#include "leave.h"
 #include "lifecycle.h"
 #include "pass.h"
 #include "request/databases.h"
@@ -177,10 +178,8 @@ static CH_WAITS struct base_status run(struct qry_server *server, const struct q
                                    .patient = method->run == qry_commit,
                                    .ad_hoc = ad_hoc,
                                    .deadline = from->deadline < latest ? from->deadline : latest };
-    struct base_status status = BASE_STATUS_OK;
-    bool passed = false;
-    if (!from->passed)
-        status = qry_pass(server, method, message, request.arena, request.deadline, reply, &passed);
+    bool passed;
+    struct base_status status = qry_pass(&request, method, message, from->passed, reply, &passed);
     if (passed)
         return status;
     ProtobufCBinaryData project, database;
@@ -443,6 +442,7 @@ const struct ch_service_def qry_service = {
     .config = { keys, sizeof(keys) / sizeof(keys[0]) },
     .config_size = sizeof(struct qry_config),
     .start = start_server,
+    .retire = qry_leave,
     .stop = stop_server,
     .http_handler = http_handler,
 };

@@ -1,6 +1,8 @@
 /* Two queryservers: a transaction that was begun at one goes on at the other. */
 
 #include "bed.h"
+#include "names_double.h"
+#include "strata/chassis/v1/process.strata.h"
 
 #define KEY "{'path':[{'kind':'A','name':'x'}]}"
 #define SET "{'upsert':{'key':" KEY ",'properties':{'v':{'integerValue':'%d'}}}}"
@@ -182,4 +184,105 @@ BED_TEST(inner_servers_are_not_named)
     tells(t, LOOKUP, "{'keys':[" KEY "]}", BASE_UNAVAILABLE,
           "The database cannot be reached at the moment: try again. What was to be written may "
           "have been written all the same.");
+}
+
+/* ---- a server that leaves ---- */
+
+#define WRITE "{'transaction':'%s','mutations':[" SET "]}"
+
+/* Tells the second server how long it may take to stop, as its agent does. */
+static CH_WAITS void grant(struct bed *t, uint32_t finish_ms)
+{
+    const struct ch_method *methods = strata__chassis__v1__process__service.methods;
+    Strata__Chassis__V1__CheckHealthRequest request =
+        STRATA__CHASSIS__V1__CHECK_HEALTH_REQUEST__INIT;
+    void *reply;
+    request.finish_ms = finish_ms;
+    cr_assert(
+        !base_failed(ch_client_call(t->second, &methods[STRATA__CHASSIS__V1__PROCESS__CHECK_HEALTH],
+                                    &request, NULL, &t->arena, &reply)));
+}
+
+/* Begins a transaction at the second server, whose task then loses its name. */
+static CH_WAITS const char *begin_and_remove(struct bed *t)
+{
+    bed_second(t);
+    t->client = t->second;
+    const char *transaction = begin(t);
+    cr_assert_eq(get(t, transaction), -1);
+    names_double_publish(t->names, "/local/queryserver/1", NULL, false);
+    grant(t, 30000);
+    return transaction;
+}
+
+static CH_WAITS bool runs_after(struct bed *t, ch_time time)
+{
+    ch_sleep_until(t->env, ch_in(t->env, time));
+    return ch_sim_running(t->node2);
+}
+
+static void stop_late(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct bed *t = arg;
+    if (runs_after(t, 300 * CH_MS))
+        ch_sim_stop_begin(t->node2);
+}
+
+/* An open transaction goes on through a peer, even before its server has the signal. A new one
+ * begins at the peer, so the server ends with its last transaction. */
+BED_TEST(a_removed_server_lets_its_transactions_end)
+{
+    struct ch_gather gather;
+    const char *old = begin_and_remove(t);
+    ch_gather_init(&gather, "stop");
+    ch_gather_add(&gather, stop_late, t);
+    t->client = t->first;
+    cr_assert_eq(get(t, old), -1);
+    ch_gather_wait(&gather);
+    cr_assert(runs_after(t, 20 * CH_S));
+    t->client = t->second;
+    const char *fresh = begin(t);
+    t->client = t->first;
+    bed_call(t, COMMIT, WRITE, old, 1);
+    cr_assert(!runs_after(t, 300 * CH_MS));
+    bed_call(t, COMMIT, WRITE, fresh, 2);
+}
+
+/* The name of a task that has moved leads to its successor, which knows no old transaction. */
+BED_TEST(a_successor_passes_requests_to_the_moved_server)
+{
+    static char *argv[BED_ARGS];
+    static struct ch_service_args args = { &qry_service, BED_ARGS, argv };
+    const char *old = begin_and_remove(t);
+    struct ch_sim_node *successor = ch_sim_node(t->sim, "successor", "10.0.0.33");
+    memcpy(argv, t->argv2, sizeof(argv));
+    argv[1] = "--listen=10.0.0.33:8086";
+    ch_sim_stop_begin(t->node2);
+    ch_sim_start(successor, ch_service_main, &args);
+    names_double_publish(t->names, "/local/queryserver/1", "10.0.0.33:8086", true);
+    cr_assert(runs_after(t, 5 * CH_S));
+    t->client = t->first;
+    bed_call(t, COMMIT, WRITE, old, 1);
+}
+
+/* An abandoned transaction keeps a server only for the time that its agent has granted last. */
+BED_TEST(the_wait_for_transactions_is_bounded)
+{
+    const char *old = begin_and_remove(t);
+    ch_sim_stop_begin(t->node2);
+    cr_assert(runs_after(t, 5 * CH_S));
+    grant(t, 2000);
+    cr_assert(!runs_after(t, 2300 * CH_MS));
+    t->client = t->first;
+    bed_fails(t, COMMIT, BASE_ABORTED, "begin it again", WRITE, old, 1);
+}
+
+/* No client could reach the last server's transactions, so it does not wait for them. */
+BED_TEST(the_last_server_stops_at_once)
+{
+    begin_and_remove(t);
+    names_double_publish(t->names, "/local/queryserver/0", NULL, false);
+    ch_sim_stop_begin(t->node2);
+    cr_assert(!runs_after(t, 300 * CH_MS));
 }
