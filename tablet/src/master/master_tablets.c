@@ -198,7 +198,8 @@ static CH_WAITS struct base_status on_move(void *self, struct ch_call *call, con
                                  deadline, arena);
     if (base_failed(status))
         return outward(status);
-    tab_atlas_rest(&master->atlas, location.tablet, ch_in(master->env, BY_HAND_S * CH_S));
+    if (ch_call_metadata(call, TAB_RETIRING_KEY).len == 0)
+        tab_atlas_rest(&master->atlas, location.tablet, ch_in(master->env, BY_HAND_S * CH_S));
     Strata__Tablet__V1__MoveTabletReply *response = CH_MESSAGE(
         arena, Strata__Tablet__V1__MoveTabletReply, strata__tablet__v1__move_tablet_reply);
     response->server = ch_data_str(to->server);

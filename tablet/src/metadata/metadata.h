@@ -37,6 +37,9 @@ struct ch_client *tab_metadata_peer(struct tab_metadata *metadata, const char *a
  * and the tabletservers that hold locks answer. Of more than 8 servers it tries a sample. */
 const char *tab_metadata_probe(void *metadata, ch_time deadline) CH_WAITS;
 
+/* Metadata of a MoveTablet call that comes from a retiring server, and not from an operator. */
+#define TAB_RETIRING_KEY "strata-retiring"
+
 /* ---- where a row is ---- */
 struct tab_location {
     uint64_t table, tablet;

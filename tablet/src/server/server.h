@@ -119,6 +119,8 @@ struct base_status tab_table_name_check(struct base_bytes name) BASE_MUST_CHECK;
 void tab_server_retire(void *self) CH_WAITS;
 /* admin_forward.c. A master that misses the call finds the unloaded tablets some seconds later. */
 void tab_server_wake_master(struct tab_server *server) CH_WAITS;
+/* Copies the leading master's address. False: none leads. */
+bool tab_server_master(struct tab_server *server, char *out, size_t size);
 
 /* ---- handlers ---- */
 void tab_register_data(struct tab_server *server);    /* google.bigtable.v2 */

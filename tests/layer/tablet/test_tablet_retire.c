@@ -1,11 +1,13 @@
 /* Tabletservers that are asked to stop give up what they serve (retire.c), on the simulated
  * world. */
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "blk_double.h"
 #include "cell.h"
 #include "seeds.h"
 #include "expect.h"
+#include "strata/chassis/v1/process.strata.h"
 
 enum { ROWS = 60 };
 
@@ -210,6 +212,84 @@ Test(tablet_retire, no_write_waits_for_seconds)
         ch_sim_do(cell->sim, write_in_a_hurry, cell, cell_in(cell, 300 * CH_S));
     }
     cell_free(cell);
+}
+
+enum { TABLETS = 120, WRITERS = 12 };
+
+struct writers {
+    struct cell *cell;
+    struct tab_client *client;
+    size_t server, next;
+    ch_time longest;
+};
+
+static void write_until_it_is_gone(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct writers *all = arg;
+    struct cell *cell = all->cell;
+    while (ch_sim_running(cell->servers[all->server].node)) {
+        char key[16];
+        ch_time begun = ch_sim_now(cell->sim);
+        snprintf(key, sizeof(key), "row%03zu", all->next++ * 7 % TABLETS);
+        OK(cell_set(all->client, key, "q", 2000, BASE_BYTES_LIT("v"), cell_in(cell, 20 * CH_S)));
+        all->longest = MAX(all->longest, ch_sim_now(cell->sim) - begun);
+    }
+}
+
+/* As the agent does for a task that is removed. */
+static CH_WAITS void grant_time(struct cell *cell, size_t server)
+{
+    const struct ch_method *methods = strata__chassis__v1__process__service.methods;
+    Strata__Chassis__V1__CheckHealthRequest request =
+        STRATA__CHASSIS__V1__CHECK_HEALTH_REQUEST__INIT;
+    struct base_arena arena = { 0 };
+    void *reply;
+    request.finish_ms = 60000;
+    OK(cell_call(cell, server, &methods[STRATA__CHASSIS__V1__PROCESS__CHECK_HEALTH], &request,
+                 cell_in(cell, CH_S), &arena, &reply));
+    base_arena_free(&arena);
+}
+
+static void stop_each_under_load(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct cell *cell = arg;
+    struct ch_env *env = ch_sim_tester_env(cell->sim);
+    struct ch_naming *naming = cell_naming(cell);
+    struct writers all = { cell, cell_client(cell, naming) };
+    OK(cell_make_table(all.client, env, 1));
+    for (int i = 1; i < TABLETS; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "row%03d", i);
+        OK(cell_split(cell, key, 20 * CH_S));
+    }
+    ch_sim_net_delay(cell->sim, 5 * CH_MS, 25 * CH_MS);
+    for (; all.server < cell->server_count; all.server++) {
+        struct ch_gather gather;
+        ch_gather_init(&gather, "writers");
+        for (int i = 0; i < WRITERS; i++)
+            ch_gather_add(&gather, write_until_it_is_gone, &all);
+        (void)ch_sleep_until(env, cell_in(cell, 2 * CH_S));
+        grant_time(cell, all.server);
+        ch_sim_stop_begin(cell->servers[all.server].node);
+        ch_gather_wait(&gather);
+        cr_assert(all.longest < CH_S, "a write took %lld ms", (long long)(all.longest / CH_MS));
+        cell_start(&cell->servers[all.server]);
+    }
+    tab_client_free(all.client);
+    ch_naming_free(naming);
+}
+
+/* A tablet's pause includes neither the moves of many others, nor those of METADATA and the root.
+ * The slow network stands for busy machines. */
+Test(tablet_retire, many_tablets_move_with_short_pauses)
+{
+    FOR_SEEDS (seed, 1, 1) {
+        struct cell *cell = cell_new(seed, 3, 1, NULL);
+        ch_sim_do(cell->sim, stop_each_under_load, cell, cell_in(cell, 600 * CH_S));
+        cell_free(cell);
+    }
 }
 
 static void scan_through_the_first(void *arg)

@@ -12,7 +12,7 @@
 
 enum { RETRY_MS = 50, WAKE_MS = 200 };
 
-static bool master_address(struct tab_server *server, char *out, size_t size)
+bool tab_server_master(struct tab_server *server, char *out, size_t size)
 {
     size_t count;
     const struct ch_name_entry *entries = ch_name_watch_entries(server->master_watch, &count);
@@ -33,7 +33,7 @@ void tab_server_wake_master(struct tab_server *server)
     struct base_arena arena = { 0 };
     char address[TAB_ADDRESS_BYTES];
     void *reply;
-    if (master_address(server, address, sizeof(address)))
+    if (tab_server_master(server, address, sizeof(address)))
         base_status_drop(ch_client_call(tab_metadata_peer(server->store.metadata, address),
                                         &strata__tablet__v1__tabletmaster__service
                                              .methods[STRATA__TABLET__V1__TABLETMASTER__WAKE],
@@ -51,7 +51,7 @@ struct base_status tab_forward(struct tab_server *server, const struct ch_method
         struct ch_call_options options = { .deadline = deadline,
                                            .no_retry = true,
                                            .forwards = true };
-        if (master_address(server, address, sizeof(address))) {
+        if (tab_server_master(server, address, sizeof(address))) {
             base_status_free(&status);
             status = ch_client_call(tab_metadata_peer(server->store.metadata, address), method,
                                     request, &options, arena, reply);

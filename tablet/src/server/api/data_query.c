@@ -2,6 +2,7 @@
  * from a ReadRows call to this server itself, which finds the tablets and follows their moves. */
 #include "tablet/client_chunks.h"
 #include "catalog/catalog.h"
+#include "chassis/leave.h"
 #include "chassis/query_stats.h"
 #include "data.h"
 #include "google/bigtable/v2/bigtable.strata.h"
@@ -202,6 +203,8 @@ static CH_WAITS struct base_status drive(struct execution *run)
     for (enum sql_state state; !run->hungry && (state = sql_step(run->query)) != SQL_OVER;) {
         BASE_TRY(breathe(run));
         response.results = sql_results(run->query);
+        if (state == SQL_RESULTS && response.results->resume_token.len > 0)
+            ch_call_set_resumable(run->call);
         if (state == SQL_RESULTS)
             BASE_TRY(ch_call_send(run->call, &response));
         run->hungry = state == SQL_HUNGRY;

@@ -1,6 +1,7 @@
 /* rowsend.c: see rowsend.h. */
 #include "rowsend.h"
 
+#include "chassis/leave.h"
 #include "chassis/proto.h"
 #include "chassis/trace.h"
 
@@ -134,6 +135,7 @@ struct base_status tab_row_sender_send(struct tab_row_sender *sender,
                                        const Google__Bigtable__V2__ReadRowsResponse *message)
 {
     if (message->n_chunks) {
+        ch_call_set_resumable(sender->call);
         const cell_chunk *last = message->chunks[message->n_chunks - 1];
         sender->in_row = last->row_status_case != COMMIT && last->row_status_case != RESET;
         if (last->row_status_case == RESET && !sender->parts) /* the client has seen no part */

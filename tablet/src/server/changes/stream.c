@@ -2,6 +2,7 @@
  *
  * A partition is a tablet. Its server sends the changes, and any other server passes them through.
  * A stream follows its tablet to the next server. It is closed when the tablet splits or merges. */
+#include "chassis/leave.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "metadata/spans.h"
 #include "metadata/times.h"
@@ -445,6 +446,7 @@ static CH_WAITS struct base_status on_read(void *self, struct ch_call *call)
             BASE_RESOURCE_EXHAUSTED,
             "This server has %d open change streams. Close some, or add servers", STREAMS_MAX);
     server->change_streams->value++;
+    ch_call_set_resumable(call);
     struct base_status status = run(reader);
     server->change_streams->value--;
     tab_schema_unref(reader->schema);
