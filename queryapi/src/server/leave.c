@@ -7,7 +7,7 @@
 #include "chassis/log.h"
 
 enum {
-    NAMES_MS = 2000,
+    NAMES_MS = 4000,   /* outlasts an election */
     PUBLISH_MS = 1000, /* from the loss of a task's name until its process has published its own */
     POLL_MS = 20,
 };
@@ -19,18 +19,17 @@ static const char *leaving_name(const struct qry_server *server, uint64_t instan
                              instance);
 }
 
-/* Returns whether a peer can pass requests on to this server. */
-static CH_WAITS bool publish(struct qry_server *server)
+static CH_WAITS void transactions_wait(struct qry_server *server)
 {
-    struct base_arena arena = { 0 };
-    uint64_t version;
-    struct base_status status =
-        ch_name_set(server->naming, leaving_name(server, server->transactions.instance, &arena),
-                    base_bytes_str(ch_server_address(server->rpc)), CH_NAME_ANY, true,
-                    ch_in(server->env, NAMES_MS * CH_MS), &version);
-    bool reachable = base_status_drop(status) == BASE_OK && qry_staying_peer(server, &arena);
-    base_arena_free(&arena);
-    return reachable;
+    struct ch_env *env = server->env;
+    ch_info(env, "waits for its open transactions to end");
+    while (qry_transactions_any_open(&server->transactions)) {
+        if (ch_now(env) >= ch_server_finish_by(server->rpc) ||
+            ch_sleep_until(env, ch_in(env, POLL_MS * CH_MS)) != CH_TIMEOUT) {
+            ch_info(env, "aborts the transactions that are still open");
+            return;
+        }
+    }
 }
 
 void qry_leave(void *self)
@@ -41,16 +40,20 @@ void qry_leave(void *self)
         return;
     server->leaving = true;
     ch_server_dismiss_clients(server->rpc);
-    if (!qry_transactions_any_open(&server->transactions) || !publish(server))
+    if (!qry_transactions_any_open(&server->transactions))
         return;
-    ch_info(env, "waits for its open transactions to end");
-    while (qry_transactions_any_open(&server->transactions)) {
-        if (ch_now(env) >= ch_server_finish_by(server->rpc) ||
-            ch_sleep_until(env, ch_in(env, POLL_MS * CH_MS)) != CH_TIMEOUT) {
-            ch_info(env, "aborts the transactions that are still open");
-            return;
-        }
-    }
+    struct base_arena arena = { 0 };
+    const char *name = leaving_name(server, server->transactions.instance, &arena);
+    uint64_t version;
+    /* The name is not ephemeral, because a drain may also move the leading clustermaster, and a
+     * slow election ends sessions. */
+    struct base_status status =
+        ch_name_set(server->naming, name, base_bytes_str(ch_server_address(server->rpc)),
+                    CH_NAME_ANY, false, ch_in(env, NAMES_MS * CH_MS), &version);
+    if (base_status_drop(status) == BASE_OK && qry_staying_peer(server, &arena))
+        transactions_wait(server);
+    base_status_drop(ch_name_delete(server->naming, name, CH_NAME_ANY, ch_in(env, CH_S)));
+    base_arena_free(&arena);
 }
 
 const char *qry_staying_peer(struct qry_server *server, struct base_arena *arena)
@@ -76,7 +79,7 @@ static CH_WAITS enum base_code address_get(struct qry_server *server, const char
 {
     struct ch_name_entry entry;
     enum base_code code = base_status_drop(
-        ch_name_get(server->naming, name, ch_in(server->env, PUBLISH_MS * CH_MS), arena, &entry));
+        ch_name_get(server->naming, name, ch_in(server->env, NAMES_MS * CH_MS), arena, &entry));
     *address = code == BASE_OK && entry.value.len > 0 ? base_bytes_cstr(arena, entry.value) : NULL;
     return code == BASE_OK && !*address ? BASE_NOT_FOUND : code;
 }

@@ -2,7 +2,7 @@
  *
  * A token names a task, but the task's name is deleted, or passes to its successor, before the old
  * process is told to stop. So that process publishes its address under the token's instance, as the
- * ephemeral name /CELL/leaving/JOB/INSTANCE. Its clients reconnect to its peers, which pass their
+ * name /CELL/leaving/JOB/INSTANCE. Its clients reconnect to its peers, which pass their
  * requests on (pass.h). If any of this fails, the transactions abort as after a crash. */
 #ifndef QUERYAPI_LEAVE_H
 #define QUERYAPI_LEAVE_H

@@ -90,7 +90,7 @@ struct base_status qry_pass(struct qry_request *request, const struct qry_method
             return status;
     }
     const char *address = qry_leaving_peer(server, owner, method->run != qry_rollback, arena);
-    /* The name of a process that was killed lasts a moment, and its successor has its port. */
+    /* A process that is killed leaves its name behind, and its successor may have its port. */
     if (address && strcmp(address, ch_server_address(server->rpc)) == 0)
         return BASE_STATUS_OK;
     return pass_to(address, request, method, message, reply, passed);

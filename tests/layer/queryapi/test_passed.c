@@ -240,6 +240,7 @@ BED_TEST(a_removed_server_lets_its_transactions_end)
     t->client = t->first;
     cr_assert_eq(get(t, old), -1);
     ch_gather_wait(&gather);
+    names_double_end_sessions(t->names); /* as a slow election does */
     cr_assert(runs_after(t, 20 * CH_S));
     t->client = t->second;
     const char *fresh = begin(t);
