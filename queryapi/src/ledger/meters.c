@@ -1,11 +1,15 @@
 /* meters.c: see meters.h. */
 #include "meters.h"
 
-#include <sys/param.h>
-
 #include "strata/clustermgr/v1/cell.strata.h"
 
-enum { SIDE_BY_SIDE = 64, MASTERS_MAX = 16, MASTER_PATIENCE_S = 5, PATIENCE_S = 2 };
+enum {
+    SIDE_BY_SIDE = 64,
+    MASTERS_MAX = 16,
+    MASTER_PATIENCE_S = 5,
+    PATIENCE_S = 2,
+    SILENCE_MS = 250
+};
 
 static void add(struct qry_meters *meters, ProtobufCBinaryData address)
 {
@@ -66,6 +70,7 @@ struct asking {
     void **messages;
     struct base_arena *arena;
     size_t next, failed;
+    struct ch_cond progress;
 };
 
 static void ask_fiber(void *arg)
@@ -77,6 +82,7 @@ static void ask_fiber(void *arg)
                                            .no_retry = true };
         size_t i = a->next++;
         void *reply;
+        ch_cond_signal(&a->progress);
         if (!a->messages[i])
             continue;
         enum base_code code = base_status_drop(ch_client_call(
@@ -86,11 +92,22 @@ static void ask_fiber(void *arg)
     }
 }
 
+/* Each first call costs a TLS handshake on the thread that serves clients. Dozens at once would
+ * stall it on a busy machine, and all time out. So few run side by side, unless none answers. */
 size_t qry_meters_ask(struct qry_meters *meters, int method, void **messages,
                       struct base_arena *arena)
 {
     struct asking asking = { meters, &strata__chassis__v1__meter__service.methods[method], messages,
                              arena };
-    ch_gather_many("ask meters", MIN(meters->count, (size_t)SIDE_BY_SIDE), ask_fiber, &asking);
+    struct ch_gather gather;
+    ch_gather_init(&gather, "ask meters");
+    for (size_t askers = 0; askers < SIDE_BY_SIDE && asking.next < meters->count;) {
+        if (askers > meters->count / SIDE_BY_SIDE &&
+            ch_cond_wait(&asking.progress, ch_in(ch_fiber_env(), SILENCE_MS * CH_MS)) == CH_OK)
+            continue;
+        ch_gather_add(&gather, ask_fiber, &asking);
+        askers++;
+    }
+    ch_gather_wait(&gather);
     return asking.failed;
 }

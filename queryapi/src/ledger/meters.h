@@ -15,7 +15,7 @@ struct qry_meters { /* zeroed: none */
  * their quotas: queryservers, tabletservers, and tabletmasters for backups. */
 struct base_status qry_meters_open(struct qry_meters *meters, struct ch_leader *master,
                                    bool all) CH_WAITS BASE_MUST_CHECK;
-/* Sends each process its message, side by side, and puts the reply in that place. NULL: nothing is
+/* Sends each process its message, and puts the reply in that place. NULL: nothing is
  * sent; no reply came. Returns how many failed. One that is too old for the method has not. */
 size_t qry_meters_ask(struct qry_meters *meters, int method, void **messages,
                       struct base_arena *arena) CH_WAITS;
