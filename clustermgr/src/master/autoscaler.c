@@ -44,7 +44,8 @@ static bool is_leaving(const struct clu_task *task)
 
 /* A job shrinks at its end. In a drain that would stop a serving task, only to start the drained
  * machine's task in its place. So the job keeps its last serving task, and the drained one waits
- * without a machine. Returns such a task that has yet to leave, or NULL. */
+ * without a machine. Task 0 never waits so, because it may have duties of its own, such as usage
+ * accounting. Returns such a task that has yet to leave, or NULL. */
 static const struct clu_task *gaps_allow(const struct clu_job *job, struct clu_scale_view *view)
 {
     const struct clu_task *leaving = NULL;
@@ -59,6 +60,8 @@ static const struct clu_task *gaps_allow(const struct clu_job *job, struct clu_s
         }
     }
     if (staying > view->room || view->room < job->spec->autoscale->min || end <= view->room)
+        return NULL;
+    if (!job->tasks[0]->machine || is_leaving(job->tasks[0]))
         return NULL;
     bool full = staying == view->room;
 

@@ -319,3 +319,14 @@ STORY(only_load_brings_a_task_for_four_cores, world.machines = 1, world.cores = 
     SAME(run(60), "11111");
     cr_assert_eq(world.starts, 7);
 }
+
+STORY(a_drain_leaves_task_0_a_machine, world.machines = 4, world.busy = 2400)
+{
+    submit("web", SERVER);
+    SAME(run(60), "1111");
+    mode_set("m1", CLU_MACHINE(DRAINING));
+    SAME(run(30), "0111");
+    CLU_PB(ListTasksReply) *list = call(CLU_METHOD(cell, CELL__LIST_TASKS),
+                                        CLU_NEW(&arena, ListTasksRequest, list_tasks_request));
+    cr_assert_gt(list->tasks[0]->machine.len, 0);
+}
