@@ -5,9 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec.h"
 #include "client_int.h"
 
-enum { LABEL_MAX = 100 };
+enum { LABEL_MAX = 100, SEARCHES = 256, SEARCH_CALLS_MAX = 4 };
 
 struct txn__leaders {
     struct ch_env *env;
@@ -17,7 +18,11 @@ struct txn__leaders {
     char label[LABEL_MAX + 1];
     struct txn__route *routes;
     struct ch_client_cache *servers;
-    struct ch_gate gate; /* messages that calls share */
+    struct search {
+        unsigned calls;
+        struct ch_cond ended;
+    } searches[SEARCHES]; /* by a hash of the route's key */
+    struct ch_gate gate;  /* messages that calls share */
 };
 
 struct txn__leaders *txn__leaders_new(struct ch_env *env, const struct txn_client_options *options)
@@ -126,30 +131,52 @@ void txn__route_set(struct txn__leaders *leaders, struct txn__goal goal, struct 
     base_arena_free(&arena);
 }
 
+static CH_WAITS struct base_status locate(struct txn__leaders *leaders, struct txn__goal goal,
+                                          const char *key, ch_time deadline,
+                                          struct base_arena *arena)
+{
+    Strata__Txlayer__V1__LocateRequest request;
+    strata__txlayer__v1__locate_request__init(&request);
+    request.database = ch_data_str(goal.database);
+    request.to = goal.shard == TXN__ANY_SHARD ? NULL : txn__target_new(arena, goal.shard, 0);
+    struct ch_call_options options = { .deadline = deadline };
+    Strata__Txlayer__V1__LocateReply *reply;
+    BASE_TRY(ch_client_call(leaders->any, TXN__METHOD(LOCATE), &request, &options, arena,
+                            (void **)&reply));
+    struct base_bytes address = ch_bytes_of(
+        goal.way != TXN__WAY_WRITE && reply->reader.len ? reply->reader : reply->leader);
+    struct txn__route *known;
+    /* A server that is no member only guesses, so a late answer must not replace a route in use. */
+    HASH_FIND_STR(leaders->routes, key, known);
+    if (!known)
+        remember(leaders, key, ch_client_cache_get(leaders->servers, address));
+    return BASE_STATUS_OK;
+}
+
+/* When a route is lost, all its calls come here at once. A few ask, because one may meet a silent
+ * server, and the others wait for their answers. */
 struct base_status txn__route_find(struct txn__leaders *leaders, struct txn__goal goal,
                                    ch_time deadline, struct txn__route **route)
 {
     struct base_arena arena = { 0 };
+    struct base_status status = BASE_STATUS_OK;
     const char *key = key_of(&arena, goal);
-    HASH_FIND_STR(leaders->routes, key, *route);
-    if (*route) {
-        (*route)->refs++;
-        base_arena_free(&arena);
-        return BASE_STATUS_OK;
-    }
-    Strata__Txlayer__V1__LocateRequest request;
-    strata__txlayer__v1__locate_request__init(&request);
-    request.database = ch_data_str(goal.database);
-    request.to = goal.shard == TXN__ANY_SHARD ? NULL : txn__target_new(&arena, goal.shard, 0);
-    struct ch_call_options options = { .deadline = deadline };
-    Strata__Txlayer__V1__LocateReply *reply;
-    struct base_status status = ch_client_call(leaders->any, TXN__METHOD(LOCATE), &request,
-                                               &options, &arena, (void **)&reply);
-    if (!base_failed(status)) {
-        struct base_bytes address = ch_bytes_of(
-            goal.way != TXN__WAY_WRITE && reply->reader.len ? reply->reader : reply->leader);
-        *route = remember(leaders, key, ch_client_cache_get(leaders->servers, address));
-        (*route)->refs++;
+    while (!base_failed(status)) {
+        HASH_FIND_STR(leaders->routes, key, *route);
+        if (*route) {
+            (*route)->refs++;
+            break;
+        }
+        struct search *search = &leaders->searches[base_hash(key, strlen(key), 0) % SEARCHES];
+        if (search->calls == SEARCH_CALLS_MAX) {
+            status = ch_outcome_status(ch_cond_wait(&search->ended, deadline),
+                                       "find the shard's leader");
+            continue;
+        }
+        search->calls++;
+        status = locate(leaders, goal, key, deadline, &arena);
+        search->calls--;
+        ch_cond_broadcast(&search->ended);
     }
     base_arena_free(&arena);
     return status;
