@@ -9,7 +9,8 @@ enum { CH_CHOSEN_LEVEL = 6, CH_CHOSEN_MIN = 3, CH_CHOSEN_MAX = 256 };
 
 /* The txservers write this name. It begins with CH_TASK_CHOSEN or CH_TASK_NONE for each index, as
  * in "+-++", and the rest is their own. The same command adds the new tasks to the job, and stops
- * the others and gives up their data. A choice of fewer than CH_CHOSEN_MIN tasks has no effect. */
+ * the others and gives up their data. A choice of fewer than CH_CHOSEN_MIN tasks has no effect.
+ * A recovery may add tasks to the choice, or write one without a rest. */
 #define CH_CHOSEN_NAME "/%s/scaling/txserver/chosen"
 
 /* The clustermaster writes this name, as in "812 1 4 r-dr":
@@ -25,7 +26,7 @@ enum ch_task_state {
     CH_TASK_READY = 'r',    /* it is healthy, and may stay */
     CH_TASK_UNPLACED = 'u', /* it has neither a machine nor data */
     CH_TASK_DRAINING = 'd', /* its machine is being drained */
-    CH_TASK_GONE = 'g',     /* the same, but the machine is down */
+    CH_TASK_GONE = 'g',     /* the same, but it is not healthy, so no step waits for its answer */
 };
 
 #endif

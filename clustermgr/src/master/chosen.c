@@ -83,9 +83,11 @@ static char state_of(const struct clu_state *state, const struct clu_task *task)
         return CH_TASK_NONE;
     if (!task->machine)
         return clu__task_pin(state, task) ? CH_TASK_CHOSEN : CH_TASK_UNPLACED;
+    bool healthy = task->healthy && task->state == CLU_TASK(RUNNING);
+
     if (task->machine->mode == CLU_MACHINE(DRAINING))
-        return task->machine->up ? CH_TASK_DRAINING : CH_TASK_GONE;
-    return task->healthy && task->state == CLU_TASK(RUNNING) ? CH_TASK_READY : CH_TASK_CHOSEN;
+        return task->machine->up && healthy ? CH_TASK_DRAINING : CH_TASK_GONE;
+    return healthy ? CH_TASK_READY : CH_TASK_CHOSEN;
 }
 
 struct hosts {

@@ -3,8 +3,10 @@
 #include "clustermgr/recover.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
+#include "chassis/chosen.h"
 #include "chassis/naming.h"
 #include "chassis/version.h"
 #include "consensus/recover.h"
@@ -137,6 +139,26 @@ static void sessions_end(struct clu_state *state)
         clu__session_end(state, RB_ROOT(&state->sessions));
 }
 
+/* The log may lack the choice that added this txserver. The task stays outside the plan until the
+ * txservers give it the place of a lost one. */
+static void choice_extend(struct clu_state *state, uint32_t index, int64_t now_us,
+                          struct base_arena *arena)
+{
+    const char *path = base_arena_printf(arena, CH_CHOSEN_NAME, state->cell);
+    const struct clu_node *node = clu__node_find(state, path);
+    struct clu_job *job = clu__job_find(state, CH_CHOSEN_JOB);
+    const char *old = node ? base_bytes_cstr(arena, base_buf_bytes(&node->value)) : "";
+    size_t len = strcspn(old, " ");
+    char tasks[CH_CHOSEN_MAX + 1] = "";
+
+    if (!job || index < MAX(job->spec->tasks, CH_CHOSEN_MIN) || index >= CH_CHOSEN_MAX)
+        return;
+    memset(tasks, CH_TASK_CHOSEN, index + 1);
+    memcpy(tasks, old, MIN(len, index));
+    name_put(state, path, base_arena_printf(arena, "%s%s", tasks, old + len));
+    clu__job_resize(state, job, index + 1, now_us);
+}
+
 /* A task that the log does not pin here would begin with an empty directory. */
 static void assignment_recall(struct clu_state *state, const CLU_PB(Assignment) * assignment,
                               const char *machine, bool damaged, struct base_arena *arena)
@@ -186,6 +208,8 @@ static CH_WAITS struct base_status agent_recall(struct ch_env *env,
         remains->version_seen = MAX(remains->version_seen, assignment->incarnation);
         assignment_recall(remains->state, assignment, options->survivors[0], remains->has_gap,
                           arena);
+        if (clu_str_same(CH_CHOSEN_JOB, assignment->spec->name))
+            choice_extend(remains->state, assignment->index, ch_wall_us(env), arena);
     }
     return BASE_STATUS_OK;
 }

@@ -3,12 +3,14 @@
 #include "chassis/leader.h"
 #include "chassis/scaling.h"
 #include "chassis/version.h"
+#include "clustermgr/recover.h"
 #include "master/master.h"
 #include "ok.h"
 #include "placed.h"
 #include "seeds.h"
 #include "server/plans.h"
 #include "strata/txlayer/v1/placement.strata.h"
+#include "txlayer/recovery.h"
 
 enum { MACHINES = 7, SHARDS = 4, WAIT_S = 300 };
 
@@ -20,6 +22,8 @@ static struct zone {
     struct {
         uint64_t incarnation; /* 0: it does not run */
         int machine;
+        bool broken, unhealthy; /* it does not start; it runs, but fails its health checks */
+        bool keeps_data;        /* in its next placement */
     } tasks[MACHINES];
 } zones[WORLD_ZONES_MAX];
 
@@ -88,10 +92,10 @@ static CH_WAITS void task_follow(size_t z, size_t index, CLU_PB(Task) * task)
     zone->tasks[index].machine = task->machine.data[1] - '0';
     task->state = CLU_TASK(RUNNING);
     task->endpoint = ch_data_str(server->address);
-    task->healthy = ch_sim_running(server->node);
-    if (task->healthy)
+    task->healthy = ch_sim_running(server->node) && !zone->tasks[index].unhealthy;
+    if (ch_sim_running(server->node) || zone->tasks[index].broken)
         return;
-    for (int i = 1; i < server->argc; i++)
+    for (int i = 1; i < server->argc && !zone->tasks[index].keeps_data; i++)
         if (strcmp(server->argv[i - 1], "--data-dir") == 0)
             server->argv[i] = base_arena_printf(&arena, "/data%u", (unsigned)incarnation);
     world_start(world, (size_t)(server - world->servers));
@@ -309,6 +313,90 @@ static CH_WAITS void stay_at_three(void)
     drain(1, 3);
 }
 
+static CH_WAITS void drain_the_unhealthy(void)
+{
+    zones[0].tasks[1].broken = true;
+    ch_sim_crash(world->servers[1].node);
+    nothing_changes();
+    drain(1, 3);
+    zones[0].tasks[1].broken = false;
+    zones[0].tasks[0].unhealthy = true;
+    drain(0, 3);
+}
+
+enum { SURVIVOR = 4 }; /* a task */
+
+static int recovery_main(struct ch_env *own, void *arg)
+{
+    CH_FIBER_ENTRY();
+    const char *machine = clu_str(&arena, machine_name(zones[0].tasks[SURVIVOR].machine));
+    CLU_PB(AgentState) *agent = CLU_NEW(&arena, AgentState, agent_state);
+    CLU_PB(AgentTask) *task = CLU_NEW(&arena, AgentTask, agent_task);
+    struct clu_recover_options options = {
+        "/data", world->zones[0].address, world->zones[0].name, &machine, 1, "/data"
+    };
+    task->assignment = CLU_NEW(&arena, Assignment, assignment);
+    task->assignment->index = SURVIVOR;
+    task->assignment->spec = CLU_NEW(&arena, JobSpec, job_spec);
+    task->assignment->spec->name = ch_data_str(CH_CHOSEN_JOB);
+    task->assignment->spec->pinned = true;
+    agent->tasks = &task;
+    agent->n_tasks = 1;
+    OK(ch_file_write_all(own, "/data/agent-state", ch_proto_bytes(&arena, &agent->base)));
+    OK(clu_master_recover(own, &options));
+    return 0;
+}
+
+static CH_WAITS bool shard_recover(unsigned shard)
+{
+    struct txn_recovery_server server = { .target = world->servers[SURVIVOR].target,
+                                          .address = world->servers[SURVIVOR].address,
+                                          .runs = true };
+    struct txn_recovery recovery = { env, &arena, shard, &server, 1 };
+    return base_status_drop(txn_recovery_plan(&recovery)) == BASE_OK &&
+           base_status_drop(txn_recovery_run(&recovery)) == BASE_OK;
+}
+
+/* Five of six machines are lost. `stale`: the surviving log lacks every choice. */
+static CH_WAITS void recover(bool stale)
+{
+    SET(0, TXN_PLAN_NAME, "0 0 0 6 0");
+    AWAIT(has_settled(6), WAIT_S);
+    memset(zones[0].on, false, sizeof(zones[0].on));
+    rest(3 * CH_S);
+    if (stale) {
+        SET(0, CH_CHOSEN_NAME, "+++");
+        OK(ch_name_delete(zones[0].naming, NAME(CH_CHOSEN_NAME, 0), CH_NAME_ANY,
+                          ch_in(env, 30 * CH_S)));
+    }
+    ch_sim_crash(world->zones[0].node);
+    ch_sim_start(world->zones[0].node, recovery_main, NULL);
+    AWAIT(!ch_sim_running(world->zones[0].node), WAIT_S);
+    ch_sim_start(world->zones[0].node, ch_service_main, &zones[0].args);
+    zones[0].on[zones[0].tasks[SURVIVOR].machine] = zones[0].tasks[SURVIVOR].keeps_data = true;
+    AWAIT(zones[0].tasks[SURVIVOR].incarnation, 30);
+    for (unsigned shard = 0; shard < SHARDS; shard++)
+        AWAIT(shard_recover(shard), 30);
+    rest(10 * CH_S);
+    struct txn__choice choice = choice_get();
+    cr_assert(choice.plan.servers == 3 && memchr(choice.tasks, SURVIVOR, 3));
+    for (unsigned machine = 0, count = 1; machine < MACHINES - 1; machine++) {
+        count += !zones[0].on[machine];
+        zones[0].on[machine] = true;
+        AWAIT(count < 3 || has_settled(count), WAIT_S);
+    }
+}
+
+static CH_WAITS void recover_with_the_choice(void)
+{
+    recover(false);
+}
+
+static CH_WAITS void recover_without_the_choice(void)
+{
+    recover(true);
+}
+
 static CH_WAITS void wait_for_the_other_zone(void)
 {
     SET(0, CH_SCALING_STATE_NAME, CH_SCALING_ACTIVE);
@@ -442,6 +530,21 @@ Test(planner_sim, shards_are_added_up_to_the_limit)
 Test(planner_sim, one_host_keeps_three_txservers)
 {
     run(200, (struct story){ stay_at_three, 1, .one_host = true });
+}
+
+Test(planner_sim, an_unhealthy_txserver_is_drained)
+{
+    run(500, (struct story){ drain_the_unhealthy, 1, .databases = 1 });
+}
+
+Test(planner_sim, one_survivor_takes_all_shards_and_the_plan_grows_again)
+{
+    run(600, (struct story){ recover_with_the_choice, 1 });
+}
+
+Test(planner_sim, a_recovery_keeps_a_txserver_that_the_log_lacks)
+{
+    run(700, (struct story){ recover_without_the_choice, 1 });
 }
 
 Test(planner_sim, other_zones_must_understand_the_plan)

@@ -21,6 +21,10 @@ bool txn__choice_parse(const struct txn_plan *set, const char *text, uint64_t ve
         choice->tasks[i] = (uint8_t)i;
     if (!version)
         return true;
+    if (strlen(text) >= CH_CHOSEN_MIN && !text[strspn(text, "+-")]) { /* from a recovery */
+        plan->servers = MAX(plan->servers, TXN_PLAN_MEMBERS);
+        return true;
+    }
     if (sscanf(text, "%*s %u %u%n", &shards, &first_added, &len) != 2 ||
         shards > TXN_PLAN_SHARDS_MAX || first_added > shards)
         return false;
