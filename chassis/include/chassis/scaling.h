@@ -34,6 +34,7 @@ bool ch_share_cores(const char *a, const char *b);
 /* The clustermaster keeps this name; %s is the cell. It holds CH_SCALING_ACTIVE while tasks and
  * shards may be added or moved without a command. Otherwise it is missing, or holds the reason. */
 #define CH_SCALING_STATE_NAME "/%s/scaling/state"
+#define CH_SCALING_OFF "off" /* any other reason is a pause */
 #define CH_SCALING_ACTIVE "active"
 /* The operator's switch, "on" or "off". Scaling is off without it, and below the feature level. */
 #define CH_SCALING_SWITCH_NAME "/%s/settings/scaling"

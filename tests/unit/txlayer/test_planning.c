@@ -4,35 +4,40 @@
 #include "spread/planning.h"
 #include "test.h"
 
+#define OFF TXN__SCALING_OFF
+#define PAUSED TXN__SCALING_PAUSED
+#define ACTIVE TXN__SCALING_ACTIVE
+
 Test(planning, the_next_step)
 {
     static const struct {
         const char *plan, *choice, *offer;
-        bool active;
+        enum txn__scaling scaling;
         const char *next;
     } rows[] = {
-        { "0 0 0", "", "0 1 4 rrr", true, "++++ 0 0 0 1 2" },
-        { "0 0 0", "", "0 1 4 rrr", false, "" },
-        { "0 0 0", "", "0 1 1 rrr", true, "" },   /* one host */
-        { "0 0 0", "", "0 1 4 r+r", true, "" },   /* a fault */
-        { "0 0 0", "", "0 0 1 ruu", true, "" },   /* one machine */
-        { "0 0 0", "", "0 1 6 rrrrr", true, "" }, /* all five are members of every shard */
-        { "3 0 0", "", "0 1 4 rrr", true, "" },   /* the number of an upgraded cluster */
-        { "5 0 0", "", "0 1 4 rrr", true, "" },   /* the job was submitted again */
-        { "3 0 0 0 0", "", "0 1 4 rrr", true, "++++ 0 0 0 1 2" },
-        { "0 0 0 4 0", "", "0 1 1 rrr", false, "++++ 0 0 0 1 2" },
-        { "0 0 0", "++++ 0 0 0 1 2", "0 1 4 rrr", true, "" }, /* the offer is out of date */
-        { "0 0 0", "++++ 0 0 0 1 2", "1 1 5 rrr+", true, "" },
-        { "0 0 0", "++++ 0 0 0 1 2", "1 1 5 rrrr", false, "" }, /* a pause undoes nothing */
-        { "0 0 0", "++++ 0 0 0 1 2", "1 0 4 rrrr", true, "++++ 0 0 0 1 2 3" },
-        { "0 0 0", "++++ 0 0 0 1 2", "1 0 3 rrru", true, "+++ 0 0 0 1 2" },
-        { "0 0 0", "++++ 0 0 0 1 2", "1 0 3 rdrr", false, "++++ 0 0 0 3 2" },
-        { "0 0 0", "++++ 0 0 0 3 2", "1 0 3 rdrr", false, "+-++ 0 0 0 3 2" },
-        { "0 0 0", "+-++ 0 0 0 3 2", "1 0 2 r-dr", true, "" },
-        { "4 6 4", "", "0 0 3 urrr", false, "++++ 6 4 3 1 2" },
-        { "4 6 4", "", "0 1 4 urrr", false, "" },
-        { "4 0 0", "", "0 0 3 rgrr", false, "++++ 0 0 0 3 2" },
-        { "12 0 0 0 0", "", "0 1 13 rrrrrrrrrrrr", true, "" }, /* four shards have 12 members */
+        { "0 0 0", "", "0 1 4 rrr", ACTIVE, "++++ 0 0 0 1 2" },
+        { "0 0 0", "", "0 1 4 rrr", OFF, "" },
+        { "0 0 0", "", "0 1 1 rrr", ACTIVE, "" },   /* one host */
+        { "0 0 0", "", "0 1 4 r+r", ACTIVE, "" },   /* a fault */
+        { "0 0 0", "", "0 0 1 ruu", ACTIVE, "" },   /* one machine */
+        { "0 0 0", "", "0 1 6 rrrrr", ACTIVE, "" }, /* all five are members of every shard */
+        { "3 0 0", "", "0 1 4 rrr", ACTIVE, "" },   /* the number of an upgraded cluster */
+        { "5 0 0", "", "0 1 4 rrr", ACTIVE, "" },   /* the job was submitted again */
+        { "3 0 0 0 0", "", "0 1 4 rrr", ACTIVE, "++++ 0 0 0 1 2" },
+        { "0 0 0 4 0", "", "0 1 1 rrr", OFF, "++++ 0 0 0 1 2" },
+        { "0 0 0", "++++ 0 0 0 1 2", "0 1 4 rrr", ACTIVE, "" }, /* the offer is out of date */
+        { "0 0 0", "++++ 0 0 0 1 2", "1 1 5 rrr+", ACTIVE, "" },
+        { "0 0 0", "++++ 0 0 0 1 2", "1 1 5 rrrr", PAUSED, "" }, /* a pause undoes nothing */
+        { "0 0 0", "++++ 0 0 0 1 2", "1 1 5 rrrr", OFF, "+++ 0 0 0 1 2" }, /* an uncordon */
+        { "0 0 0", "++++ 0 0 0 1 2", "1 0 4 rrrr", ACTIVE, "++++ 0 0 0 1 2 3" },
+        { "0 0 0", "++++ 0 0 0 1 2", "1 0 3 rrru", ACTIVE, "+++ 0 0 0 1 2" },
+        { "0 0 0", "++++ 0 0 0 1 2", "1 0 3 rdrr", OFF, "++++ 0 0 0 3 2" },
+        { "0 0 0", "++++ 0 0 0 3 2", "1 0 3 rdrr", OFF, "+-++ 0 0 0 3 2" },
+        { "0 0 0", "+-++ 0 0 0 3 2", "1 0 2 r-dr", ACTIVE, "" },
+        { "4 6 4", "", "0 0 3 urrr", OFF, "++++ 6 4 3 1 2" },
+        { "4 6 4", "", "0 1 4 urrr", OFF, "" },
+        { "4 0 0", "", "0 0 3 rgrr", OFF, "++++ 0 0 0 3 2" },
+        { "12 0 0 0 0", "", "0 1 13 rrrrrrrrrrrr", ACTIVE, "" }, /* four shards have 12 members */
     };
     struct base_arena arena = { 0 };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -41,7 +46,7 @@ Test(planning, the_next_step)
         struct txn_plan plan;
         cr_assert(txn_plan_parse(rows[i].plan, &plan));
         cr_assert(txn__choice_parse(&plan, rows[i].choice, *rows[i].choice != 0, &choice));
-        const char *next = txn__servers_step(&choice, &offer, 4, rows[i].active, &arena).choice;
+        const char *next = txn__servers_step(&choice, &offer, 4, rows[i].scaling, &arena).choice;
         cr_assert_str_eq(next ? next : "", rows[i].next, "row %zu", i);
     }
     base_arena_free(&arena);

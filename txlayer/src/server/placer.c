@@ -258,7 +258,7 @@ static Strata__Txlayer__V1__ListShardsReply *shards_tell(const struct txn__serve
 static void load_note(struct txn__server *server)
 {
     struct base_arena arena = { 0 };
-    if (server->plans.active)
+    if (server->plans.scaling == TXN__SCALING_ACTIVE)
         txn__plans_note_load(&server->plans, shards_tell(server, &arena));
     base_arena_free(&arena);
 }

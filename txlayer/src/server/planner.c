@@ -109,7 +109,8 @@ static const struct txn__answer *relief_of(struct round *round, const struct txn
 static CH_WAITS void shard_consider(struct round *round)
 {
     const struct txn__plans *plans = round->plans;
-    if (!plans->active || !plans->is_first || round->offer.version != round->choice.version ||
+    if (plans->scaling != TXN__SCALING_ACTIVE || !plans->is_first ||
+        round->offer.version != round->choice.version ||
         ch_now(plans->env) < plans->planned_at + SHARD_REST_S * CH_S ||
         !txn__shard_allowed(&round->choice.plan, round->shards) || !is_ready(round, false) ||
         !round->census.complete)
@@ -148,7 +149,7 @@ static CH_WAITS bool look(struct txn__server *server)
         return false;
     round.shards = plans->shards > round.shards ? plans->shards : round.shards;
     struct txn__step step =
-        txn__servers_step(&round.choice, &round.offer, round.shards, plans->active, &round.arena);
+        txn__servers_step(&round.choice, &round.offer, round.shards, plans->scaling, &round.arena);
     bool due = step.choice && is_in_charge(server);
     if (due && is_ready(&round, step.repairs))
         step_take(&round, step);

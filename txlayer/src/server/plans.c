@@ -75,7 +75,10 @@ static void names_read(struct txn__plans *plans)
     struct txn_plan plan = { 0 };
     struct txn__choice own;
     bool malformed = set.version && !txn_plan_parse(set.text, &plan);
-    plans->active = strcmp(state.text, CH_SCALING_ACTIVE) == 0;
+    plans->scaling = strcmp(state.text, CH_SCALING_ACTIVE) == 0 ? TXN__SCALING_ACTIVE
+                     : !state.version || strcmp(state.text, CH_SCALING_OFF) == 0
+                         ? TXN__SCALING_OFF
+                         : TXN__SCALING_PAUSED;
     plans->offer = txn__offer_parse(name_of(plans->scaling_watch, plans->offer_name, &arena).text);
     if (malformed || !txn__choice_parse(&plan, chosen.text, chosen.version, &own)) {
         plans->offer = txn__offer_parse(""); /* so that the planner takes no step */

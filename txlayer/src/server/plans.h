@@ -32,7 +32,7 @@ struct txn__plans {
     struct txn__choice own;
     ch_time planned_at; /* when `own` last changed */
     struct txn__offer offer;
-    bool active;       /* automatic scaling is */
+    enum txn__scaling scaling;
     bool knows_zones;  /* `zones` has them all */
     bool is_first;     /* this zone adds the shards */
     bool shard_wanted; /* a leader has said so since the planner's last look */

@@ -181,16 +181,18 @@ static bool shards_can_use(unsigned servers, unsigned shards)
 }
 
 /* The step of a zone in which no machine is leaving. */
-static struct txn__step number_follow(struct draft *draft, unsigned shards, bool active)
+static struct txn__step number_follow(struct draft *draft, unsigned shards,
+                                      enum txn__scaling scaling)
 {
     unsigned servers = draft->choice.plan.servers, wanted = draft->choice.plan.servers_wanted;
     const char *asked = base_arena_printf(draft->arena, "an administrator asked for %u", wanted);
     int idle = outside(draft, CH_TASK_READY);
-    if (!wanted && !active)
+    if (!wanted && scaling == TXN__SCALING_PAUSED)
         return (struct txn__step){ 0 };
     if (wanted > servers)
         return server_add(draft, asked);
-    if (!wanted && draft->offer.hosts > servers && shards_can_use(servers + 1, shards))
+    if (!wanted && scaling == TXN__SCALING_ACTIVE && draft->offer.hosts > servers &&
+        shards_can_use(servers + 1, shards))
         return server_add(draft, "a further host can share their work");
     if (idle >= 0 && draft->choice.version)
         return task_stop(draft, idle);
@@ -200,7 +202,8 @@ static struct txn__step number_follow(struct draft *draft, unsigned shards, bool
 }
 
 struct txn__step txn__servers_step(const struct txn__choice *choice, const struct txn__offer *offer,
-                                   unsigned shards, bool active, struct base_arena *arena)
+                                   unsigned shards, enum txn__scaling scaling,
+                                   struct base_arena *arena)
 {
     struct draft draft = { *choice, *offer, arena };
     if (offer->version != choice->version || !txn__offer_covers(offer, choice))
@@ -223,7 +226,7 @@ struct txn__step txn__servers_step(const struct txn__choice *choice, const struc
         return task_stop(&draft, left);
     int drained = planned(&draft, CH_TASK_DRAINING);
     return drained >= 0 ? server_replace(&draft, drained, "is being drained")
-                        : number_follow(&draft, shards, active);
+                        : number_follow(&draft, shards, scaling);
 }
 
 /* ---- shards ---- */

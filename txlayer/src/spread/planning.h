@@ -38,9 +38,11 @@ struct txn__step {
     const char *reason;
     bool repairs; /* it replaces a lost task, so it cannot wait until the shards have settled */
 };
-/* `active`: automatic scaling is. Drains and an administrator's number do not need it. */
+enum txn__scaling { TXN__SCALING_OFF, TXN__SCALING_PAUSED, TXN__SCALING_ACTIVE };
+/* Drains and an administrator's number do not need scaling. A pause keeps an idle task. */
 struct txn__step txn__servers_step(const struct txn__choice *choice, const struct txn__offer *offer,
-                                   unsigned shards, bool active, struct base_arena *arena);
+                                   unsigned shards, enum txn__scaling scaling,
+                                   struct base_arena *arena);
 
 /* Whether the caps allow a further shard. */
 bool txn__shard_allowed(const struct txn_plan *plan, unsigned shards);

@@ -113,7 +113,7 @@ static const char *state_decide(struct watcher *watcher, struct base_arena *aren
 
     if (!clu__scaling_on(watcher->master->state)) {
         watcher->calm_at = CH_NEVER;
-        return "off";
+        return CH_SCALING_OFF;
     }
     const char *cause = cause_find(watcher, arena);
 
