@@ -10,9 +10,11 @@
 
 #include "access/fleet.h"
 #include "cluster.h"
+#include "grpc/health/v1/health.strata.h"
 #include "zones/shards.h"
 
 enum { DOWN_MS = 15000, POLL_MS = 200, STALLED_MS = 30000, ASK_MS = 1000 };
+enum { ELECTION_MS = 5000, FINISH_MS = 75000 /* the agent has killed a removed task by then */ };
 
 /* ---- looking ---- */
 
@@ -239,7 +241,9 @@ static CH_WAITS const char *release(struct cli *cli, const char *machine, const 
     if (base_bytes_eq_str(ch_bytes_of(task->job), "blockserver") && blocks_left != 0)
         return blocks_left < 0 ? "the blockmaster does not answer yet" : "";
     if (base_bytes_eq_str(ch_bytes_of(task->job), "txserver") && cli_shards_choose_tasks(cli))
-        return "its txserver stays until three healthy others keep each of its shards";
+        return cli_shards_lack_room(cli)
+                   ? "no other machine has room for its txserver, so add one or stop other tasks"
+                   : "its txserver stays until three healthy others keep each of its shards";
     request.machine = ch_data_str(machine);
     request.job = task->job;
     request.index = task->index;
@@ -321,17 +325,48 @@ static CH_WAITS BASE_MUST_CHECK struct base_status tasks_check(struct cli *cli, 
     return BASE_STATUS_OK;
 }
 
+static CH_WAITS bool answers(struct cli *cli, const char *address)
+{
+    const struct ch_method *methods = grpc__health__v1__health__service.methods;
+    Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
+    Grpc__Health__V1__HealthCheckResponse *response;
+
+    return base_status_drop(cli_call(cli, address, &methods[GRPC__HEALTH__V1__HEALTH__CHECK],
+                                     &request, ASK_MS, &response)) == BASE_OK;
+}
+
+/* An endpoint that the clustermaster has taken off the machine may still finish its transactions or
+ * move its tablets (chassis/leave.h). It answers until then. False: the wait was interrupted. */
+static CH_WAITS bool finish_wait(struct cli *cli, const char *machine,
+                                 const CLI_PB(ListTasksReply) * before)
+{
+    ch_time deadline = ch_in(cli->env, FINISH_MS * CH_MS);
+
+    for (size_t i = 0; i < before->n_tasks; i++) {
+        const CLI_PB(Task) *task = before->tasks[i];
+
+        if (task->pinned || task->state != CLI_TASK(RUNNING) || !task->endpoint.len ||
+            !base_bytes_eq_str(ch_bytes_of(task->machine), machine))
+            continue;
+        while (answers(cli, cli_str(cli, task->endpoint)) && cli_poll(cli, POLL_MS, deadline))
+            continue;
+    }
+    return !ch_cancelled();
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const char *name)
 {
     struct cli_progress progress = { cli->env, base_arena_printf(&cli->arena, "draining %s", name),
                                      "blocks" };
     int64_t blocks_total = 0, blocks_before = 0;
     ch_time changed = ch_now(cli->env);
+    CLI_PB(ListTasksReply) *before = NULL;
 
     if (!cli_is_viewer(cli)) { /* the clustermaster refuses it, which no advice should hide */
         BASE_TRY(tasks_check(cli, name));
         BASE_TRY(cli_shards_drain_check(cli, name));
     }
+    BASE_TRY(cli_tasks_list(cli, "", &before));
     BASE_TRY(mode_set(cli, name, CLI_MACHINE(DRAINING), 0));
     BASE_TRY(cli_master_replace(cli, name));
     for (size_t left = 1; left > 0;) {
@@ -361,6 +396,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
                                     name, name);
     }
     BASE_TRY(cli_shards_await_voters(cli));
+    if (!finish_wait(cli, name, before))
+        return base_status_make(BASE_CANCELLED, "the tasks of %s may need another minute to stop",
+                                name);
     printf("%s is empty\n", name);
     return BASE_STATUS_OK;
 }
@@ -406,6 +444,18 @@ static CH_WAITS BASE_MUST_CHECK struct base_status blocks_check(struct cli *cli,
         name);
 }
 
+/* The txservers change members and leaders by themselves, which fails the check for a moment. */
+static CH_WAITS BASE_MUST_CHECK struct base_status shards_check(struct cli *cli, const char *name)
+{
+    for (ch_time deadline = ch_in(cli->env, ELECTION_MS * CH_MS);;) {
+        struct base_status status = cli_shards_loss_check(cli, name);
+
+        if (!base_failed(status) || !cli_poll(cli, POLL_MS, deadline))
+            return status;
+        base_status_free(&status);
+    }
+}
+
 static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const char *name,
                                                           bool lose_data)
 {
@@ -417,7 +467,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status forget(struct cli *cli, const
     if (!cli_is_fleet(cli))
         BASE_TRY(down_wait(cli, name));
     if (!lose_data && !cli_is_viewer(cli)) { /* as in drain */
-        BASE_TRY(cli_shards_loss_check(cli, name));
+        BASE_TRY(shards_check(cli, name));
         BASE_TRY(blocks_check(cli, name));
     }
     request.name = ch_data_str(name);

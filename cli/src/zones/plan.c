@@ -113,7 +113,8 @@ static long task_of(struct cli *cli, const char *target)
 /* What this zone's txservers say of the plan in force. */
 struct in_force {
     unsigned servers, tasks;
-    bool heard, can_choose;
+    bool heard;
+    bool can_choose; /* all that answer can, since any of them may be in charge */
 };
 
 static CH_WAITS struct in_force in_force_ask(struct cli *cli)
@@ -125,8 +126,10 @@ static CH_WAITS struct in_force in_force_ask(struct cli *cli)
         if (task_of(cli, all[i].task.target) < 0)
             continue;
         now.tasks++;
-        now.heard |= !all[i].silent;
-        now.can_choose |= all[i].told && all[i].told->can_choose;
+        if (all[i].silent)
+            continue;
+        now.can_choose = (now.can_choose || !now.heard) && all[i].told && all[i].told->can_choose;
+        now.heard = true;
         if (all[i].told && all[i].told->servers > now.servers)
             now.servers = all[i].told->servers;
     }
@@ -370,6 +373,21 @@ bool cli_shards_choose_tasks(struct cli *cli)
     base_arena_free(&cli->arena);
     cli->arena = kept;
     return choose;
+}
+
+bool cli_shards_lack_room(struct cli *cli)
+{
+    const char *path = base_arena_printf(&cli->arena, CH_OFFER_NAME, cli->cell.cell);
+    unsigned room, staying = 0;
+    uint64_t revision;
+    char *offer;
+
+    if (base_status_drop(cli_name_read(cli, path, &offer, &revision)) != BASE_OK ||
+        sscanf(offer, "%*s %u", &room) != 1)
+        return false;
+    for (; *offer; offer++)
+        staying += *offer == CH_TASK_READY || *offer == CH_TASK_CHOSEN;
+    return !room && staying < TXN_PLAN_MEMBERS;
 }
 
 struct base_status cli_shards_await_voters(struct cli *cli)

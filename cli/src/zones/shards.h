@@ -43,6 +43,8 @@ struct base_status cli_shards_follow_machines(struct cli *cli) CH_WAITS BASE_MUS
 struct base_status cli_shards_limit(struct cli *cli, unsigned shards) CH_WAITS BASE_MUST_CHECK;
 /* Whether the txservers leave a drained machine by themselves. True too if that is unknown. */
 bool cli_shards_choose_tasks(struct cli *cli) CH_WAITS;
+/* Whether a drained txserver needs a successor, for which no machine has room. */
+bool cli_shards_lack_room(struct cli *cli) CH_WAITS;
 /* Waits until the members that replace those of a machine vote, but for two minutes at most. */
 struct base_status cli_shards_await_voters(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
