@@ -29,6 +29,7 @@ host_join 2 "$invitation"
 refused 'token is not valid' host_join 3 "$invitation"
 host_join 3 "$(admin machine token)"
 eventually whole
+admin scaling off # or m4 could get a txserver before it is cordoned
 host_join 4 "$(admin machine token)"
 admin machine cordon m4 # it plays the thief, and a machine has more rights over its own tasks
 

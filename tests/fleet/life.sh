@@ -26,6 +26,7 @@ cell_begin() {
   cp "config/strata/contexts/$1/admin/cell.pem" roots.pem
 }
 master_host() { "$strata" masters | awk '/:7340 .* leader /{print substr($2, 2)}'; }
+shards_use() { [ "$("$strata" shards | grep -oE 'txserver/[0-9]+' | sort -u | wc -l)" -ge "$1" ]; }
 
 step "init"
 for i in 1 2 3 4 5; do host_new $i; done
@@ -38,6 +39,11 @@ for i in 2 3 4 5; do host_join $i "$("$strata" machine token)"; done
 eventually whole
 [ "$(ls h*/credentials/authority.key | wc -l)" = 3 ] || fail "the authority's key is on $(ls h*/credentials/authority.key)"
 refused 'stops only what runs on this host' on 2 "$strata" down
+writes_go_on
+
+step "the shards spread to five txservers without a command"
+for count in 4 5; do eventually shards_use $count; done
+eventually whole
 writes_go_on
 
 step "the host where the cell began burns, and is replaced"
