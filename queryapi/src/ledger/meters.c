@@ -1,6 +1,7 @@
 /* meters.c: see meters.h. */
 #include "meters.h"
 
+#include "chassis/scaling.h"
 #include "strata/clustermgr/v1/cell.strata.h"
 
 enum {
@@ -8,7 +9,8 @@ enum {
     MASTERS_MAX = 16,
     MASTER_PATIENCE_S = 5,
     PATIENCE_S = 2,
-    SILENCE_MS = 250
+    SILENCE_MS = 250,
+    CROWDED_SILENCE_MS = 1500
 };
 
 static void add(struct qry_meters *meters, ProtobufCBinaryData address)
@@ -102,8 +104,10 @@ size_t qry_meters_ask(struct qry_meters *meters, int method, void **messages,
     struct ch_gather gather;
     ch_gather_init(&gather, "ask meters");
     for (size_t askers = 0; askers < SIDE_BY_SIDE && asking.next < meters->count;) {
+        bool crowded = ch_thread_is_crowded(ch_fiber_env());
+        ch_time silence = (crowded ? CROWDED_SILENCE_MS : SILENCE_MS) * CH_MS;
         if (askers > meters->count / SIDE_BY_SIDE &&
-            ch_cond_wait(&asking.progress, ch_in(ch_fiber_env(), SILENCE_MS * CH_MS)) == CH_OK)
+            ch_cond_wait(&asking.progress, ch_in(ch_fiber_env(), silence)) == CH_OK)
             continue;
         ch_gather_add(&gather, ask_fiber, &asking);
         askers++;
