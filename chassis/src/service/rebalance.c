@@ -47,10 +47,12 @@ void ch__rebalance_end_window(struct ch__rebalance *state)
     }
 }
 
-/* A peer that is much busier has dearer calls or other work, so its lower rate means nothing. */
+/* A peer that is much busier has dearer calls or other work, so its lower rate means nothing.
+ * One that waits longer for a core has a lower rate because it slows its clients down. */
 static bool could_help(const struct ch__endpoint_load *own, const struct ch__endpoint_load *peer)
 {
     return peer->ready && is_loaded(own, !peer->shares_cores) &&
+           peer->thread.starved <= MAX(LOADED_THREAD, own->thread.starved * (1 - TOLERANCE)) &&
            peer->thread.busy <= MAX(LOADED_THREAD, own->thread.busy * (1 + TOLERANCE));
 }
 

@@ -73,6 +73,7 @@ static CH_WAITS struct base_status get_load(void *arg, struct ch_call *call, con
     ch_time now = ch_now(server->env);
     reply->rate = recent_rate(self, now);
     reply->busy = ch_thread_load(server->env).busy;
+    reply->starved = ch_thread_load(server->env).starved;
     reply->age_s = (uint32_t)((now - MAX(self->started, server->readiness.passing_since)) / CH_S);
     *out = reply;
     return BASE_STATUS_OK;
@@ -99,7 +100,7 @@ static void peer_ask(void *arg)
                                         (void **)&reply)) == BASE_OK)
         *question->load = (struct ch__endpoint_load){
             .rate = reply->rate,
-            .thread.busy = reply->busy,
+            .thread = { reply->busy, reply->starved },
             .ready = reply->ready,
             .shares_cores =
                 ch_share_cores(question->server->bound, ch_client_target(question->client)),

@@ -169,6 +169,7 @@ Test(rebalance, clients_move_only_from_a_loaded_endpoint_to_one_that_can_help)
         { 5, { 0.05f, 0.9f }, { .ready = true, .shares_cores = true }, false },
         { 100, { 0.5f, 0 }, { .ready = false }, false },
         { 100, { 0.5f, 0 }, { .ready = true, .thread.busy = 0.9f }, false },
+        { 100, { 0.1f, 0.4f }, { .ready = true, .thread.starved = 0.7f }, false },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         begin(LEAST_CONNECTIONS, 1, 2, 8, cases[i].rate);
