@@ -3,6 +3,7 @@
 'use strict';
 const { execFileSync, spawn } = require('child_process');
 const fs = require('fs');
+const os = require('os');
 const readline = require('readline');
 const { Cluster } = require('../calls/cluster');
 const { retry, execute, procEntry, allPids, cpuSeconds } = require('../calls/host');
@@ -67,7 +68,9 @@ class GrowingCluster extends Cluster {
       .on('line', line => say(`HAProxy: ${line.replace(/^.*? : |, check duration.*/g, '')}`));
   }
 
+  // Virtual cores slow each other down. Loops at idle priority make that the same for three machines and for six.
   limit() {
+    for (const _ of os.cpus()) spawn('env', [...this.enter(CLIENT_HOST), 'chrt', '--idle', '0', 'awk', 'BEGIN { for (;;) n++ }'], { stdio: 'ignore' });
     for (const quota of this.quotas.values()) quota.set(options.millicores, options['period-ms']);
   }
 

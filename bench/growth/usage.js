@@ -26,8 +26,8 @@ function printUsage(title, cluster, before) {
       connections: String(cluster.connections(host) || ''),
     };
   }));
-  const [balancer, generators] = ['haproxy', 'bench_calls'].map(name => millicores(({ kind }) => kind === name));
-  console.log(`  HAProxy ${balancer}, generators ${generators}, idle on this computer ${(1000 * (after.idleMs - before.idleMs) / ms).toFixed(0)}\n`);
+  const [balancer, generators, loops] = ['haproxy', 'bench_calls', 'awk'].map(name => millicores(({ kind }) => kind === name));
+  console.log(`  HAProxy ${balancer}, generators ${generators}, idle on this computer ${(1000 * (after.idleMs - before.idleMs) / ms + (Number(loops) || 0)).toFixed(0)}\n`);
 }
 
 module.exports = { takeReading, printUsage };
