@@ -9,7 +9,7 @@
 static const float BUSY = 0.8f, ROOM = 0.5f, DOOR_FULL = 0.6f, STARVED = 0.1f, RELIEF_MIN = 0.005f;
 /* A starving loop is so full, and runs for at least so long. Its helper has at most these shares of
  * the two figures. */
-static const float STARVING = 0.5f, STARVING_BUSY = 0.02f, HELPER_FULL = 0.85f, HELPER_BUSY = 0.5f;
+static const float STARVING = 0.5f, STARVING_BUSY = 0.05f, HELPER_FULL = 0.85f, HELPER_BUSY = 0.5f;
 /* Seconds of a loop that it takes to pass a request on: a low and a high guess. */
 static const float HOP_LOW = 100e-6f, HOP_HIGH = 200e-6f;
 enum {

@@ -125,7 +125,7 @@ static void saturated(void *arg)
     world_raise_level(world);
     rest(20 * CH_S);
     struct ch_env *leader = server_envs[leaders()[0] - '0'];
-    ch_thread_load_simulate(leader, (struct ch_thread_load){ 0.1f, 0.8f, 0.09f });
+    ch_thread_load_simulate(leader, (struct ch_thread_load){ 0.3f, 0.6f, 0.27f });
     cr_assert_not(shards_under_load());
     set_scaling(CH_SCALING_ACTIVE);
     cr_assert_eq(shards_under_load(), automatic);

@@ -42,7 +42,7 @@ static Strata__Tablet__V1__ReportReply report_of(const struct world *world, int 
         report.busy += world->tablets[i].host == host ? tablet.load : direct * 150e-6f;
     }
     if (world->small)
-        report.starved = report.busy > 0.03f ? 0.75f : 0.4f;
+        report.starved = report.busy > 0.075f ? 0.75f : 0.4f;
     report.busy_before = report.busy;
     return report;
 }
@@ -132,7 +132,7 @@ Test(plan, starved_servers_share_their_load_and_come_to_rest)
     cr_assert_eq(step(&world), TAB_STAY);
     for (unsigned seed = 1; seed <= 200; seed++) {
         unsigned state = seed, used = 0;
-        world = (struct world){ .cost = 100e-6f, .small = true };
+        world = (struct world){ .cost = 250e-6f, .small = true };
         for (int i = 0; i < 8; i++)
             world.tablets[i].requests = (float)(100 + rand_r(&state) % 100);
         for (int moves = 0; step(&world) == TAB_MOVE; moves++)

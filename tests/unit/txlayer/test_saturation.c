@@ -71,7 +71,7 @@ static txn__map *play(const txn__map *map, const struct scene *scene)
 
 Test(saturation, groups_move_only_where_that_helps)
 {
-    const struct ch_thread_load busy = { 0.9f, 0, 0.8f }, starved = { 0.1f, 0.8f, 0.08f },
+    const struct ch_thread_load busy = { 0.9f, 0, 0.8f }, starved = { 0.3f, 0.6f, 0.25f },
                                 full = { 0.012f, 0.6f };
     const struct scene scenes[] = {
         { "writes", busy, .moves_after = 6 },
@@ -81,10 +81,11 @@ Test(saturation, groups_move_only_where_that_helps)
         { "batches", busy, .moves_after = 6, .groups = 100 },
         { "transfers", busy, .groups = 1, .spare_servers = 1 },
         { "small machines", starved, { 0.02f, 0.3f }, .moves_after = 6 },
-        { "half full machines", starved, { 0.07f, 0.45f }, .moves_after = 6 },
+        { "half full machines", starved, { 0.22f, 0.35f }, .moves_after = 6 },
         { "equally full machines", starved, full },
         { "a txserver without a shard", starved, full, .wants_after = 30, .spare_servers = 1 },
         { "an overloaded laptop", starved, .spare_servers = 1, .one_host = true },
+        { "too little to divide", { 0.12f, 0.8f, 0.1f }, .spare_servers = 1 },
         { "few writes on a full machine", { 0.01f, 0.8f, 0.01f } },
     };
     for (size_t i = 0; i < sizeof(scenes) / sizeof(scenes[0]); i++)
@@ -93,11 +94,12 @@ Test(saturation, groups_move_only_where_that_helps)
 
 Test(saturation, the_relief_itself_undoes_no_move)
 {
-    const struct ch_thread_load half = { 0.05f, 0, 0.04f }, little = { 0.01f, 0, 0.01f };
+    const struct ch_thread_load half = { 0.15f, 0, 0.13f }, little = { 0.01f, 0, 0.01f };
     txn__map *map = play(txn__map_first(&arena, 0, "z"),
-                         &(struct scene){ "starved", { 0.1f, 0.8f, 0.08f }, .moves_after = 6 });
+                         &(struct scene){ "starved", { 0.3f, 0.6f, 0.25f }, .moves_after = 6 });
     play(map, &(struct scene){ "relieved", half, half });
-    play(map, &(struct scene){ "one of two equals waits", { 0.05f, 0.8f, 0.04f }, half });
+    play(map,
+         &(struct scene){ "one of two equals waits", { 0.25f, 0.7f, 0.21f }, { 0.25f, 0, 0.21f } });
     map = play(map, &(struct scene){ "quiet", little, little, .moves_after = 30 });
     cr_assert(map->n_ranges == 1 && map->saturated_at == 0);
 }

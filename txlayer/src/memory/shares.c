@@ -4,9 +4,11 @@
 #include <sys/param.h>
 
 static const float READS_MIN = 100;
-static const float LOG_BYTES_PER_READ = 2048; /* cost a follower about as much as a read */
-static const float ROOM = 0.1f;               /* by which a follower must be less full, to begin */
-static const float ALONE_LOAD = 0.45f;        /* of all readers together, which one can bear */
+/* Followers take every commit, and the leader must tell them of each batch. An update has about 700
+ * bytes, so it takes five reads to make up for one. */
+static const float LOG_BYTES_PER_READ = 128;
+static const float ROOM = 0.1f;        /* by which a follower must be less full, to begin */
+static const float ALONE_LOAD = 0.45f; /* of all readers together, which one can bear */
 /* The loads are up to a second old, so greater steps would overshoot. */
 static const float GAIN = 0.15f;
 /* Clients learn the shares from the leader's answers, so it keeps some reads. */

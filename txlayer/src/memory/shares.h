@@ -15,7 +15,7 @@ static const float TXN__SHARING_LOAD = 0.6f;
 /* A member in the last second. */
 struct txn__reader_load {
     float load;  /* the share of the time in which its thread ran, or waited for a core */
-    float reads; /* of this shard, where ten rows count as one more read */
+    float reads; /* of this shard, where four rows count as one more read */
 };
 
 struct txn__follower {

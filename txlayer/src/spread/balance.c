@@ -151,19 +151,20 @@ struct txn__advice txn__balance(struct base_arena *arena, const txn__map *map,
 static const float SATURATED = 0.7f, WRITES_MIN = 0.35f, STARVED_LITTLE = 0.35f;
 static const float ROOM = 0.75f; /* a helper's load, as a share of the saturated thread's */
 static const float MOVABLE_MIN = 0.5f;
-/* On a machine that others fill, even a thread with next to no work waits most of the time. */
-static const float STRETCH_MAX = 16;
+/* Of a core. Under load each owner spends about half of this on messages, timestamps and syncs,
+ * however few commits it has. So dividing less would make the database slower. */
+static const float WRITING_MIN = 0.2f;
 enum { SATURATED_PERIODS = 6, RELIEVABLE_PERIODS = 3, LASTING_PERIODS = 30, QUIET_SHARE = 3 };
 
 /* The time for writes, with their part of the waits for a core. */
 static float stretched(float busy, float starved, float writing)
 {
-    return busy > 0 ? writing * MIN(1 + starved / busy, STRETCH_MAX) : 0;
+    return busy > 0 ? writing * (1 + starved / busy) : 0;
 }
 
 bool txn__balance_notable(float busy, float starved, float writing)
 {
-    return stretched(busy, starved, writing) >= WRITES_MIN / 2;
+    return writing >= WRITING_MIN / 2 && stretched(busy, starved, writing) >= WRITES_MIN / 2;
 }
 
 static float pressure_of(const txn__survey *survey)
@@ -259,7 +260,7 @@ struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *m
         if (!from->measured || !from->address.len)
             return (struct txn__advice){ 0 };
         if (full_of(from) < SATURATED || pressure_of(from) < WRITES_MIN ||
-            from->movable < MOVABLE_MIN)
+            from->writing < WRITING_MIN || from->movable < MOVABLE_MIN)
             continue;
         struct txn__advice one = relieve_saturated(arena, map, surveys, count, servers, from);
         saturated = true;
@@ -271,7 +272,7 @@ struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *m
     struct txn__advice merged =
         map->saturated_at > 0
             ? merge(arena, map, surveys, writing_of, map->saturated_at / QUIET_SHARE)
-            : merge(arena, map, surveys, pressure_of, WRITES_MIN / QUIET_SHARE);
+            : merge(arena, map, surveys, writing_of, WRITING_MIN / QUIET_SHARE);
     saturated = has_lasted(&trend->saturated, saturated, SATURATED_PERIODS);
     if (relief.next) /* a shard that was just added gets its chance */
         trend->stuck = 0;

@@ -11,7 +11,7 @@
 typedef Strata__Txlayer__V1__InviteRequest invite_request;
 typedef Strata__Txlayer__V1__InviteReply invite_reply;
 
-enum { STEP_MS = 1000, INVITE_MS = 800, CATCH_UP_MS = 600, ROWS_PER_READ = 10 };
+enum { STEP_MS = 1000, INVITE_MS = 800, CATCH_UP_MS = 600, ROWS_PER_READ = 4 };
 static const float STARVED = 0.1f; /* then a thread on the same host would be of no help */
 
 /* Tests set this fault point to make a member look saturated by reads. */
@@ -152,7 +152,7 @@ static CH_WAITS void step(struct txn__lead *lead)
     struct txn__reader_load own = { load_of(lead->env), (float)(read_work(shard) - work) };
     float log_bytes = (float)(shard->bytes - bytes);
     if (pretends_busy(lead->env))
-        own = (struct txn__reader_load){ 1, UINT16_MAX };
+        own = (struct txn__reader_load){ 1, 1e9f };
     if (!sharing->on &&
         !(shard->config->follower_reads && txn__shares_are_worthwhile(own.reads, log_bytes)))
         return;
