@@ -46,6 +46,7 @@ struct ch_combined_message {
     /* For a `send` that delivers results itself. An entry becomes NULL when its caller leaves. */
     struct ch_combined *const *calls;
     bool typical; /* set by `send` of an adaptive kind: the server took no shortcut to the answer */
+    bool crowded; /* set by `send`: the server says that its thread is (scaling.h) */
 };
 
 struct ch_combiner_kind {
@@ -66,7 +67,8 @@ struct ch_combiner_kind {
     bool windowless;
     /* Not NULL: the window is adaptive. While round trips take several times as long as the fastest
      * recent one, a message waits up to 10 ms for those in flight, and grows. It does not if
-     * one of its operations is urgent. */
+     * one of its operations is urgent. While either side is crowded (scaling.h), every window is
+     * adaptive, and the wait may last 150 ms. */
     bool (*is_urgent)(const ProtobufCMessage *op);
 };
 
@@ -85,6 +87,7 @@ struct ch_combiner {
     ch_time fastest, fastest_before, period_end;
     ch_time delay;        /* from one message to the next, while any is in flight */
     struct ch_cond hurry; /* ends that delay */
+    bool crowded;         /* at the last answer */
 };
 /* Shared messages run in `gate`. Everything is borrowed, and there is nothing to free. */
 void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,

@@ -17,6 +17,13 @@ struct ch_thread_load {
 /* The load in the last second, or since the previous call if that is longer ago. It is cheap enough
  * for every request. */
 struct ch_thread_load ch_thread_load(struct ch_env *env);
+static const float CH_STARVED = 0.3f; /* from here on, the thread's machine counts as full */
+/* Whether the thread is saturated, or its machine is. Larger batches then gain more than overlap. */
+static inline bool ch_thread_is_crowded(struct ch_env *env)
+{
+    struct ch_thread_load load = ch_thread_load(env);
+    return load.starved >= CH_STARVED || load.busy + load.starved >= 0.9f;
+}
 /* The load since the previous call with this mark, which is all zeros before the first. */
 struct ch_load_mark {
     ch_time at;

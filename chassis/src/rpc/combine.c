@@ -4,11 +4,16 @@
  * and syncs cost, and more messages in flight hide that cost. A message may also wait for the sync
  * of an earlier one. What it takes beyond twice the fastest trip is work, or a queue for a CPU, and
  * fewer, larger messages reduce both. So the delay between messages is twice that excess. At four
- * times the fastest trip it is a whole trip, and only one message is in flight. */
+ * times the fastest trip it is a whole trip, and only one message is in flight.
+ *
+ * While the client or the server is short of CPU time, a further message in flight gains nothing.
+ * Then the windows of all kinds adapt, and to all that a trip takes beyond the fastest. The fastest
+ * trip is not renewed meanwhile, because every trip includes a queue. */
 #include "chassis/combine.h"
 
 #include <sys/param.h>
 
+#include "chassis/scaling.h"
 #include "chassis/trace.h"
 #include "chassis/usage.h"
 #include "fiber/loop.h"
@@ -23,6 +28,7 @@ enum {
      * and the server work at the same time. */
     SMALL_BYTES = 48 << 10,
     DELAY_MS_MAX = 10,
+    CROWDED_DELAY_MS_MAX = 150,
     DELAYED_MAX = 32, /* operations; more would save little for each */
     DELAY_TRIPS = 8,  /* the delay is a moving average of so many */
     PERIOD_S = 5,
@@ -41,17 +47,29 @@ void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kin
     TAILQ_INIT(&combiner->calls);
 }
 
-/* Single operations show that there is too little load for a delay to gain anything. */
-static void adapt(struct ch_combiner *combiner, ch_time trip, size_t count)
+static ch_time delay_max(const struct ch_combiner *combiner)
 {
-    if (ch_now(combiner->env) >= combiner->period_end) {
+    if (combiner->crowded)
+        return CROWDED_DELAY_MS_MAX * CH_MS;
+    return combiner->kind->is_urgent ? DELAY_MS_MAX * CH_MS : 0;
+}
+
+static void adapt(struct ch_combiner *combiner, ch_time trip,
+                  const struct ch_combined_message *message)
+{
+    combiner->crowded = message->crowded || ch_thread_is_crowded(combiner->env);
+    if (!combiner->period_end ||
+        (!combiner->crowded && ch_now(combiner->env) >= combiner->period_end)) {
         combiner->fastest_before = combiner->period_end ? combiner->fastest : trip;
         combiner->fastest = trip;
         combiner->period_end = ch_in(combiner->env, PERIOD_S * CH_S);
     }
     combiner->fastest = MIN(combiner->fastest, trip);
-    ch_time excess = trip - 2 * MIN(combiner->fastest, combiner->fastest_before);
-    ch_time delay = count > 1 && excess > 0 ? 2 * MIN(excess, DELAY_MS_MAX * CH_MS) : 0;
+    ch_time fastest = MIN(combiner->fastest, combiner->fastest_before), excess = trip - fastest;
+    /* Single operations show that there is too little load for a delay to gain anything. */
+    if (!combiner->crowded)
+        excess = message->count > 1 ? MAX(0, excess - fastest) : 0;
+    ch_time delay = 2 * MIN(excess, delay_max(combiner));
     combiner->delay = (combiner->delay * (DELAY_TRIPS - 1) + delay) / DELAY_TRIPS;
 }
 
@@ -59,7 +77,7 @@ static ch_time delay_end(const struct ch_combiner *combiner)
 {
     const struct ch_combined *oldest = TAILQ_FIRST(&combiner->calls);
     ch_time since = oldest ? MIN(oldest->arrived, combiner->begun) : combiner->begun;
-    return since + MIN(combiner->delay, DELAY_MS_MAX * CH_MS);
+    return since + MIN(combiner->delay, delay_max(combiner));
 }
 
 /* Whether the next message waits for those in flight, although the window has room. */
@@ -70,7 +88,7 @@ static bool is_delayed(const struct ch_combiner *combiner)
         return false;
     for (struct ch_combined *call = TAILQ_FIRST(&combiner->calls); call;
          call = TAILQ_NEXT(call, link))
-        if (combiner->kind->is_urgent(call->op))
+        if (combiner->kind->is_urgent && combiner->kind->is_urgent(call->op))
             return false;
     return true;
 }
@@ -90,8 +108,8 @@ static CH_WAITS struct base_status send_calls(struct ch_combiner *combiner,
     ch_time sent = ch_now(combiner->env);
     combiner->sharing = count > 1;
     BASE_TRY(combiner->kind->send(combiner->self, &message));
-    if (message.typical && combiner->kind->is_urgent)
-        adapt(combiner, ch_now(combiner->env) - sent, count);
+    if (combiner->kind->is_urgent ? message.typical : !combiner->kind->windowless)
+        adapt(combiner, ch_now(combiner->env) - sent, &message);
     *results = message.results;
     if (message.result_count != count)
         return base_status_make(BASE_INTERNAL, "%zu operations, but %zu results", count,

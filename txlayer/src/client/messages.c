@@ -15,6 +15,7 @@ static CH_WAITS struct base_status send_gets(void *self, struct ch_combined_mess
                             message->arena, (void **)&reply));
     message->results = (ProtobufCMessage **)reply->results;
     message->result_count = reply->n_results;
+    message->crowded = reply->crowded;
     return BASE_STATUS_OK;
 }
 
@@ -36,6 +37,7 @@ static CH_WAITS struct base_status send_scans(void *self, struct ch_combined_mes
                             message->arena, (void **)&reply));
     message->results = (ProtobufCMessage **)reply->replies;
     message->result_count = reply->n_replies;
+    message->crowded = reply->crowded;
     return BASE_STATUS_OK;
 }
 
@@ -52,6 +54,7 @@ static CH_WAITS struct base_status send_commits(void *self, struct ch_combined_m
                             message->arena, (void **)&reply));
     message->results = (ProtobufCMessage **)reply->results;
     message->result_count = reply->n_results;
+    message->crowded = reply->crowded;
     /* A refused or repeated commit does not wait for the log. */
     for (size_t i = 0; i < reply->n_results; i++)
         message->typical |= reply->results[i]->timestamp && !reply->results[i]->repeated;

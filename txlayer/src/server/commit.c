@@ -309,7 +309,7 @@ static CH_WAITS void make_batch(struct txn__lead *lead)
 /* When to make the next batch. 0: now. */
 static ch_time batch_due(const struct txn__lead *lead)
 {
-    bool room = lead->flight_count < TXN__FLIGHT_MAX;
+    bool room = txn__log_has_room(lead);
     if (lead->touch || txn__lanes_next(lead, !room) || (room && lead->steps.len))
         return 0;
     if (!room || TAILQ_EMPTY(&lead->decided))

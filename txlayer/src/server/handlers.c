@@ -106,6 +106,7 @@ static CH_WAITS struct base_status scan_many(void *self, struct ch_call *call, c
     Strata__Txlayer__V1__ScanManyReply *answer = *reply =
         TXN__MESSAGE(arena, ScanManyReply, scan_many_reply);
     answer->n_replies = request->n_scans;
+    answer->crowded = ch_thread_is_crowded(server->env);
     answer->replies = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__ScanReply *, request->n_scans);
     for (size_t i = 0; i < request->n_scans; i++)
         scans[i] =
@@ -166,6 +167,7 @@ static CH_WAITS struct base_status get(void *self, struct ch_call *call, const v
                             .leads = BASE_NEW_ARRAY(arena, struct txn__lead *, count) };
     answer->results = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__GetResult *, count);
     answer->n_results = count;
+    answer->crowded = ch_thread_is_crowded(server->env);
     for (size_t i = 0; i < count; i++) {
         answer->results[i] = TXN__MESSAGE(arena, GetResult, get_result);
         all.gets[i] = (struct txn__get){ .op = request->ops[i], .result = answer->results[i] };
@@ -250,6 +252,7 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
     struct txn__lead **leads = BASE_NEW_ARRAY(arena, struct txn__lead *, count);
     answer->results = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__CommitResult *, count);
     answer->n_results = count;
+    answer->crowded = ch_thread_is_crowded(server->env);
     for (size_t i = 0; i < count; i++) {
         answer->results[i] = TXN__MESSAGE(arena, CommitResult, commit_result);
         ops[i].request = request->ops[i];

@@ -284,6 +284,8 @@ struct base_status txn__copy_list(struct txn__lead *lead, struct base_bytes afte
     BASE_MUST_CHECK;
 
 /* ---- log.c ---- */
+/* Whether a further batch may be begun. */
+bool txn__log_has_room(const struct txn__lead *lead);
 /* A new flight at the end of the list. */
 struct txn__flight *txn__flight_begin(struct txn__lead *lead);
 /* Frees a flight that has no commits left. */

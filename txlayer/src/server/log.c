@@ -4,6 +4,7 @@
  * unknown: another leader may find them in the log. */
 #include <stdlib.h>
 
+#include "chassis/scaling.h"
 #include "chassis/trouble.h"
 #include "lanes.h"
 
@@ -16,6 +17,14 @@ void txn__op_finish(struct txn__op *op, uint64_t timestamp, struct base_status s
     op->timestamp = timestamp;
     op->status = status;
     ch_done_set(&op->done);
+}
+
+/* Several batches in flight hide syncs and distance. But each costs all members messages and a
+ * sync, so a leader that waits for a core has one, unless other zones must answer. */
+bool txn__log_has_room(const struct txn__lead *lead)
+{
+    bool single = lead->shard->zones.count == 1 && ch_thread_load(lead->env).starved >= CH_STARVED;
+    return lead->flight_count < (single ? 1 : TXN__FLIGHT_MAX);
 }
 
 struct txn__flight *txn__flight_begin(struct txn__lead *lead)

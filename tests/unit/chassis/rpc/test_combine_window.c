@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "chassis/combine.h"
+#include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "google/protobuf/duration.pb-c.h"
 #include "test.h"
@@ -14,6 +15,7 @@ static struct world {
     size_t callers;
     ch_time distance, sync;
     bool urgent;
+    bool starved; /* so all work takes 20 times as long */
     size_t stuck; /* the number of a message that takes a second; 0: none */
     struct ch_combiner combiner;
     ch_time thread_free, sync_begins, took;
@@ -29,8 +31,9 @@ static CH_WAITS struct base_status serve(void *env, struct ch_combined_message *
         world.stuck_ops = message->count;
         ch_sleep_until(env, ch_in(env, CH_S));
     }
-    world.thread_free = MAX(world.thread_free, ch_now(env)) +
-                        (MESSAGE_US + OP_US * (ch_time)message->count) * CH_US;
+    world.thread_free =
+        MAX(world.thread_free, ch_now(env)) +
+        (MESSAGE_US + OP_US * (ch_time)message->count) * (world.starved ? 20 : 1) * CH_US;
     if (world.sync_begins < world.thread_free)
         world.sync_begins = MAX(world.thread_free, world.sync_begins + world.sync);
     ch_sleep_until(env, world.sync_begins + world.sync + world.distance);
@@ -63,6 +66,7 @@ static void run_callers(void *kind)
     CH_FIBER_ENTRY();
     struct ch_env *env = ch_fiber_env();
     struct ch_gather callers;
+    ch_thread_load_simulate(env, (struct ch_thread_load){ .starved = world.starved });
     ch_gather_init(&callers, "callers");
     struct ch_gate gate;
     ch_gate_init(&gate, env, "messages");
@@ -91,6 +95,13 @@ Test(window, narrows_for_a_busy_server)
     struct world fixed = run(busy, false), adaptive = run(busy, true);
     cr_assert_lt(adaptive.messages, fixed.messages * 2 / 3);
     cr_assert_leq(adaptive.took, fixed.took);
+}
+
+Test(window, of_any_kind_narrows_on_a_full_machine)
+{
+    struct world roomy = run((struct world){ CALLERS }, false);
+    struct world full = run((struct world){ CALLERS, .starved = true }, false);
+    cr_assert_lt(full.messages, roomy.messages * 3 / 4);
 }
 
 Test(window, stays_wide_elsewhere)

@@ -27,7 +27,7 @@ static uint32_t gather(struct txn__lane *lane)
 {
     uint32_t count = 0;
     size_t bytes = 0;
-    if (lane->lead->flight_count >= TXN__FLIGHT_MAX)
+    if (!txn__log_has_room(lane->lead))
         return 0;
     for (struct txn__op *op = TAILQ_FIRST(&lane->queue);
          op && count < TXN__BATCH_TXNS_MAX && bytes < TXN__BATCH_BYTES_MAX;
