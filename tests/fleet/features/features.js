@@ -121,6 +121,13 @@ const IN_BACKUPS = [{
 
 // No backup has these. They are used after the backup, which is in the directory "vault".
 const ONLY_IN_CLUSTER = [{
+  name: 'the settings of automatic scaling',
+  use: client => client.strata('shards', 'limit', '7'),
+  async verify(client) {
+    assert.match(await client.strata('scaling'), /^scaling is on/);
+    assert.match(await client.strata('names'), /settings\/shards .* 0 7\b/);
+  },
+}, {
   name: 'the kept copies of deleted tables',
   async use(client) {
     for (const value of ['first', 'second']) {

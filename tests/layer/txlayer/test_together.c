@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "chassis/metrics.h"
+
 /* ---- many keys ---- */
 
 struct reader {
@@ -51,6 +53,27 @@ Test(together, any_number_of_keys_is_read)
     /* Operations that travel together keep to what a message may hold; one that is larger alone
      * goes in parts. */
     run(many_keys, 1, NULL);
+}
+
+static void many_searches(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct reader readers[50];
+    rest(20 * CH_S);
+    for (size_t i = 0; i < 50; i++)
+        readers[i] = (struct reader){ .keys = 1 };
+    ch_gather_each("readers", read_keys, readers, 50, sizeof(*readers));
+    uint64_t calls = ch_counter(env(), "strata_rpc_client_calls_total",
+                                "method=\"strata.txlayer.v1.TxLayer/Locate\","
+                                "peer=\"/local/txserver\",code=\"OK\"",
+                                "")
+                         ->value;
+    cr_assert(calls > 0 && calls <= 4, "%d", (int)calls);
+}
+
+Test(together, few_of_them_ask_for_the_leader)
+{
+    run(many_searches, 1, NULL);
 }
 
 /* ---- one goes, the others stay ---- */

@@ -162,14 +162,15 @@ static CH_WAITS void step(struct txn__lead *lead)
     sharing->on = !sharing->on;
     if (sharing->on)
         ch_scaling_event(lead->env,
-                         "the followers of %s serve reads too, because the thread of %s is %.0f %% "
-                         "full",
+                         "The followers of %s serve reads too, because the thread of %s is %.0f %% "
+                         "full.",
                          shard->name, shard->self + 1, 100.0 * own.load);
     else
-        ch_scaling_event(lead->env,
-                         "%s serves the reads of %s alone, because its followers are not needed or "
-                         "have no room",
-                         shard->self + 1, shard->name);
+        ch_scaling_event(
+            lead->env,
+            "Task %s serves the reads of %s alone, because its followers are not needed or "
+            "have no room.",
+            shard->self + 1, shard->name);
     invite_all(lead);
 }
 
