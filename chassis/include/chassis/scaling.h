@@ -18,7 +18,7 @@ struct ch_thread_load {
  * for every request. */
 struct ch_thread_load ch_thread_load(struct ch_env *env);
 static const float CH_STARVED = 0.3f; /* from here on, the thread's machine counts as full */
-/* Whether the thread is saturated, or its machine is. Larger batches then gain more than overlap. */
+/* Whether the thread is saturated, or its machine is. Larger batches then help it most. */
 static inline bool ch_thread_is_crowded(struct ch_env *env)
 {
     struct ch_thread_load load = ch_thread_load(env);

@@ -259,7 +259,7 @@ struct survey {
 struct question {
     struct survey *survey;
     const char *target;
-    const char *once; /* where to connect for this question alone; NULL: keep a connection */
+    const char *way; /* NULL, an address, or a name that is watched only for this question */
     bool exists;
 };
 
@@ -276,12 +276,14 @@ static void run_question(void *arg)
     Strata__Txlayer__V1__ListShardsRequest request = STRATA__TXLAYER__V1__LIST_SHARDS_REQUEST__INIT;
     Strata__Txlayer__V1__ListShardsReply *reply;
     struct ch_client_options by_name = { .resolver = ch_naming_resolver(plans->naming) };
-    struct ch_client *client =
-        question->once ? ch_client_new(plans->env, question->once, &by_name)
-                       : ch_client_cache_get(plans->peers, base_bytes_str(question->target));
+    /* Searches come in quick succession, and a new connection costs both sides a TLS handshake. */
+    const char *way = question->way ? question->way : question->target;
+    bool once = question->way && *way == '/';
+    struct ch_client *client = once ? ch_client_new(plans->env, way, &by_name)
+                                    : ch_client_cache_get(plans->peers, base_bytes_str(way));
     struct base_status status =
         ch_client_call(client, method, &request, &options, survey->arena, (void **)&reply);
-    if (question->once)
+    if (once)
         ch_client_free(client);
     struct txn__census *census = survey->census;
     if (census && question->exists && base_failed(status))
@@ -313,9 +315,9 @@ static void run_question(void *arg)
     }
 }
 
-static CH_WAITS void ask(struct survey *survey, const char *target, const char *once, bool exists)
+static CH_WAITS void ask(struct survey *survey, const char *target, const char *way, bool exists)
 {
-    struct question question = { survey, target, once, exists };
+    struct question question = { survey, target, way, exists };
     if (++survey->asked % ASKED_AT_ONCE == 0) {
         ch_gather_wait(&survey->gather);
         ch_gather_init(&survey->gather, "txn search");
