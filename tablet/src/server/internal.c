@@ -133,6 +133,29 @@ static CH_WAITS struct base_status load(struct tab_server *server,
     return status;
 }
 
+/* The master assigned a tablet before it knew that this server retires. While the record names this
+ * server, no other may serve the tablet. */
+static CH_WAITS struct base_status give_back(struct tab_server *server,
+                                             const Strata__Tablet__V1__LoadRequest *request)
+{
+    struct tab_metadata *metadata = server->store.metadata;
+    struct base_arena arena = { 0 };
+    Strata__Tablet__V1__TabletMeta *meta;
+    uint8_t version[TAB_META_VERSION_BYTES] = { 0 };
+    uint64_t root_version = 0;
+    ch_time deadline = ch_in(server->env, LOOK_TIMEOUT_S * CH_S);
+    struct base_status status =
+        read_record(server, request, deadline, &arena, &meta, version, &root_version);
+    if (!base_failed(status)) {
+        meta->server = meta->address = ch_data_str("");
+        status = request->root ? tab_metadata_root_write(metadata, meta, deadline, &root_version)
+                               : tab_meta_put_tablet(metadata, meta, version, false, deadline);
+    }
+    base_status_free(&status); /* after a failure the master calls again */
+    base_arena_free(&arena);
+    return base_status_make(BASE_UNAVAILABLE, "%s takes no tablets now", server->store.server);
+}
+
 static CH_WAITS struct base_status on_load(void *self, struct ch_call *call, const void *message,
                                            void **reply)
 {
@@ -148,7 +171,7 @@ static CH_WAITS struct base_status on_load(void *self, struct ch_call *call, con
         tab_tablet_unref(present);
         return BASE_STATUS_OK;
     }
-    if (!server->serving || server->retiring || server->stopping || server->store.log_needed)
+    if (!server->serving || server->stopping || server->store.log_needed)
         return base_status_make(BASE_UNAVAILABLE, "%s takes no tablets now", server->store.server);
     if (is_leaving(server, request->id))
         return base_status_make(BASE_UNAVAILABLE, "tablet %llx is being unloaded",
@@ -158,9 +181,11 @@ static CH_WAITS struct base_status on_load(void *self, struct ch_call *call, con
                                 (unsigned long long)request->id);
     struct tab_loading loading;
     tab_loading_begin(server, &loading, request->id);
-    struct base_status status = load(server, request, tab_call_deadline(server, call));
+    struct base_status status = server->retiring
+                                    ? give_back(server, request)
+                                    : load(server, request, tab_call_deadline(server, call));
     tab_loading_end(server, &loading);
-    if (base_failed(status))
+    if (base_failed(status) && !server->retiring)
         ch_warn(server->env, "cannot load a tablet: %s", base_status_text(&status));
     return status;
 }

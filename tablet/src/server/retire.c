@@ -11,7 +11,8 @@
  * 2. If a server stays, nobody has to wait: the master gives it the unloaded tablets, and writes to
  *    METADATA are repeated until it serves. Signals to a whole tier do not come at one instant. So
  *    a server counts as staying only after TOGETHER_MS.
- * 3. A retiring server takes no tablets: Load answers UNAVAILABLE, and Report says so.
+ * 3. A retiring server takes no tablets: Load undoes the assignment and answers UNAVAILABLE, and
+ *    Report says so.
  * 4. Every wait is bounded. Tablets that are not unloaded by then are left to the master with the
  *    log, as after a crash. No acknowledged write depends on this file. */
 #include <stdlib.h>
