@@ -2,6 +2,7 @@
 #include "calls.h"
 #include "chassis/rpc_client.h"
 #include "server/lead.h"
+#include "server/server.h"
 #include "strata/txlayer/v1/txlayer.strata.h"
 
 /* ---- a shard alone, whose log was written by hand ---- */
@@ -11,6 +12,7 @@ struct bench {
     struct txn__tables tables;
     struct txn__config config;
     struct txn__metrics metrics;
+    struct txn__server server;
     struct txn__shard shard;
 };
 
@@ -27,6 +29,7 @@ static CH_WAITS void bench_start(struct bench *bench)
     };
     txn__metrics_init(bench->env, &bench->metrics);
     bench->shard = (struct txn__shard){ .env = bench->env,
+                                        .server = &bench->server,
                                         .config = &bench->config,
                                         .tables = &bench->tables,
                                         .metrics = &bench->metrics };
