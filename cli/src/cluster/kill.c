@@ -63,7 +63,7 @@ static CH_WAITS int kill_run(struct cli *cli, const struct cli_args *args)
         return cli_usage(args, "name one process");
     if (strncmp(words[0], "master:", 7) == 0)
         return kill_master(cli, words[0] + 7, signal ? signal : SIGTERM);
-    if (!cli_task_parse(cli, words[0], &job, &index))
+    if (!cli_task_choose(cli, words[0], &job, &index))
         return CLI_USAGE;
     status = console_task_agent(cli_observed(cli), job, index, &cli->arena, &agent);
     if (base_failed(status))

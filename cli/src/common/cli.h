@@ -174,6 +174,8 @@ struct base_status cli_agent_address(struct cli *cli, struct base_bytes machine,
                                      const char **address) CH_WAITS BASE_MUST_CHECK;
 /* Takes "job/3" or "job" (task 0). Anything else: false, with a message on stderr. */
 bool cli_task_parse(struct cli *cli, const char *text, const char **job, uint32_t *index);
+/* The same, but "job" is its first task: a drain may have removed task 0. */
+bool cli_task_choose(struct cli *cli, const char *text, const char **job, uint32_t *index) CH_WAITS;
 /* The tasks of a job. "": of all. */
 struct base_status cli_tasks_list(struct cli *cli, const char *job,
                                   CLI_PB(ListTasksReply) * *reply) CH_WAITS BASE_MUST_CHECK;

@@ -229,6 +229,20 @@ struct base_status cli_tasks_list(struct cli *cli, const char *job, CLI_PB(ListT
                          reply);
 }
 
+bool cli_task_choose(struct cli *cli, const char *text, const char **job, uint32_t *index)
+{
+    CLI_PB(ListTasksReply) *reply = NULL;
+
+    if (!cli_task_parse(cli, text, job, index))
+        return false;
+    if (strchr(text, '/') || base_status_drop(cli_tasks_list(cli, *job, &reply)) != BASE_OK)
+        return true;
+    for (size_t i = 0; i < reply->n_tasks; i++)
+        if (i == 0 || reply->tasks[i]->index < *index)
+            *index = reply->tasks[i]->index;
+    return true;
+}
+
 struct base_status cli_task_find(struct cli *cli, const char *job, uint32_t index,
                                  CLI_PB(Task) * *task)
 {

@@ -100,7 +100,7 @@ static CH_WAITS int logs_show(struct cli *cli, const struct cli_args *args)
         status = machine_logs(cli, machine ? machine : cli->cell.masters[0], who, follow);
     else if (machine)
         return cli_usage(args, "there is no process %s:%s", who, machine);
-    else if (cli_task_parse(cli, who, &job, &index))
+    else if (cli_task_choose(cli, who, &job, &index))
         status = task_logs(cli, job, index, follow);
     else
         return CLI_USAGE;

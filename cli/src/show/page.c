@@ -15,7 +15,7 @@ static CH_WAITS struct base_status task_address(struct cli *cli, const char *nam
     const char *job;
     uint32_t index;
 
-    if (!cli_task_parse(cli, name, &job, &index))
+    if (!cli_task_choose(cli, name, &job, &index))
         return base_status_make(BASE_INVALID_ARGUMENT, "strata ps lists the tasks");
     BASE_TRY(cli_task_find(cli, job, index, &task));
     *address = cli_str(cli, task->endpoint);

@@ -168,7 +168,7 @@ static CH_WAITS int why_show(struct cli *cli, const struct cli_args *args)
     struct base_status status;
 
     strata__clustermgr__v1__why_request__init(&request);
-    if (!cli_task_parse(cli, args->words[0], &job, &request.index))
+    if (!cli_task_choose(cli, args->words[0], &job, &request.index))
         return CLI_USAGE;
     request.job = ch_data_str(job);
     status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__WHY, &request, CLI_CALL_MS, &reply);

@@ -489,6 +489,6 @@ struct base_status cli_shards_drain_check(struct cli *cli, const char *name)
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
                             "machine %s cannot be drained: the shards need %u machines; first "
-                            "start another one, or run strata shards servers %u",
+                            "start another one, or run strata shards servers %u (or auto)",
                             name, needed, others);
 }

@@ -352,10 +352,15 @@ static CH_WAITS int shards_add(struct cli *cli, const struct cli_args *args)
     return plan(cli, args, true);
 }
 
+static CH_WAITS int show_after(struct cli *cli, struct base_status status)
+{
+    return base_failed(status) ? cli_fail(cli, status) : show(cli);
+}
+
 static CH_WAITS int shards_servers(struct cli *cli, const struct cli_args *args)
 {
     if (strcmp(args->words[0], "auto") == 0)
-        return cli_exit(cli, cli_shards_follow_machines(cli));
+        return show_after(cli, cli_shards_follow_machines(cli));
     return plan(cli, args, false);
 }
 
@@ -367,7 +372,7 @@ static CH_WAITS int shards_limit(struct cli *cli, const struct cli_args *args)
 
     if (strcmp(args->words[0], "auto") != 0 && !cli_value_parse(&word, args->words[0], &number))
         return CLI_USAGE;
-    return cli_exit(cli, cli_shards_limit(cli, (unsigned)number));
+    return show_after(cli, cli_shards_limit(cli, (unsigned)number));
 }
 
 const struct cli_command cli_shard_commands[] = {

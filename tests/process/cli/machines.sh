@@ -67,6 +67,9 @@ step "drain m2"
 shows 'm2 is empty' machine drain m2
 "$strata" shards | tail -n +2 | grep -vE '^[^(]*\(voter[^(]*\(voter[^(]*$' && fail "a shard lacks a voter after the drain"
 "$strata" job update "$(dirname "$strata")/jobs/txserver.yaml" || fail "the job file of txservers with a gap"
+shows txserver why txserver
+shows shard-0 shards limit 16
+shows shard-0 shards servers auto
 refuses 'strata shards servers' job scale txserver 4
 three_masters m2
 "$strata" ps | awk '$2 == "m2"' | grep . && fail "m2 has tasks"
