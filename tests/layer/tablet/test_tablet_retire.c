@@ -251,10 +251,16 @@ static CH_WAITS void grant_time(struct cell *cell, size_t server)
     base_arena_free(&arena);
 }
 
+struct stops {
+    struct cell *cell;
+    ch_time after, pause_max;
+};
+
 static void stop_each_under_load(void *arg)
 {
     CH_FIBER_ENTRY();
-    struct cell *cell = arg;
+    const struct stops *stops = arg;
+    struct cell *cell = stops->cell;
     struct ch_env *env = ch_sim_tester_env(cell->sim);
     struct ch_naming *naming = cell_naming(cell);
     struct writers all = { cell, cell_client(cell, naming) };
@@ -270,11 +276,12 @@ static void stop_each_under_load(void *arg)
         ch_gather_init(&gather, "writers");
         for (int i = 0; i < WRITERS; i++)
             ch_gather_add(&gather, write_until_it_is_gone, &all);
-        (void)ch_sleep_until(env, cell_in(cell, 2 * CH_S));
+        (void)ch_sleep_until(env, cell_in(cell, stops->after));
         grant_time(cell, all.server);
         ch_sim_stop_begin(cell->servers[all.server].node);
         ch_gather_wait(&gather);
-        cr_assert(all.longest < CH_S, "a write took %lld ms", (long long)(all.longest / CH_MS));
+        cr_assert(all.longest < stops->pause_max, "a write took %lld ms",
+                  (long long)(all.longest / CH_MS));
         cell_start(&cell->servers[all.server]);
     }
     tab_client_free(all.client);
@@ -287,7 +294,20 @@ Test(tablet_retire, many_tablets_move_with_short_pauses)
 {
     FOR_SEEDS (seed, 1, 1) {
         struct cell *cell = cell_new(seed, 3, 1, NULL);
-        ch_sim_do(cell->sim, stop_each_under_load, cell, cell_in(cell, 600 * CH_S));
+        struct stops stops = { cell, .after = 3 * CH_S, .pause_max = CH_S };
+        ch_sim_do(cell->sim, stop_each_under_load, &stops, cell_in(cell, 600 * CH_S));
+        cell_free(cell);
+    }
+}
+
+/* The server stops at the balancer's next step, which moves a tablet to it. That tablet may wait
+ * for the root's move, but not for the server's end. */
+Test(tablet_retire, a_tablet_on_its_way_to_a_retiring_server_goes_elsewhere)
+{
+    FOR_SEEDS (seed, 1, 1) {
+        struct cell *cell = cell_new(seed, 3, 1, NULL);
+        struct stops stops = { cell, .after = 2 * CH_S, .pause_max = 2 * CH_S };
+        ch_sim_do(cell->sim, stop_each_under_load, &stops, cell_in(cell, 600 * CH_S));
         cell_free(cell);
     }
 }
