@@ -70,7 +70,8 @@ class GrowingCluster extends Cluster {
 
   // Virtual cores slow each other down. Loops at idle priority make that the same for three machines and for six.
   limit() {
-    for (const _ of os.cpus()) spawn('env', [...this.enter(CLIENT_HOST), 'chrt', '--idle', '0', 'awk', 'BEGIN { for (;;) n++ }'], { stdio: 'ignore' });
+    for (let core = 0; core < os.cpus().length; core++)
+      spawn('env', [...this.enter(CLIENT_HOST), 'chrt', '--idle', '0', 'awk', 'BEGIN { for (;;) n++ }'], { stdio: 'ignore' });
     for (const quota of this.quotas.values()) quota.set(options.millicores, options['period-ms']);
   }
 
