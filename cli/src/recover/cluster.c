@@ -241,8 +241,10 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
     }
     if (*plan.lost)
         printf("Make a backup now, and set its schedule again if that ran on a lost machine. Then "
-               "add machines: strata %s\n",
-               cli_is_fleet(cli) ? "machine token" : "up --machines 3");
+               "add %s\n",
+               cli_is_fleet(cli)             ? "machines: strata machine token"
+               : cli->cell.machine_count < 3 ? "machines: strata up --machines 3"
+                                             : "two clustermasters: strata masters add MACHINE");
     return exit_code;
 }
 
