@@ -68,6 +68,9 @@ static void run(void *arg)
     ds_open(&api, cell_env(), 0);
     cell_loads_begin(&api);
     write_live_rows(&api);
+    /* These rows may make two zones copy. The history begins after that, so they have it (Z5). */
+    if (cell.options.zones)
+        cell_rest(CALM_S * CH_S, CALM_S * CH_S);
     cell_clients_start();
     if (cell.options.spread)
         cell_shards_move();
