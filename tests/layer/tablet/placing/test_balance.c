@@ -191,8 +191,8 @@ static CH_WAITS struct ch_name_entry wanted_later(void)
     struct ch_naming *naming = cell_naming(cell);
     struct ch_name_entry entry = { 0 };
     pass_time(12 * CH_S);
-    base_status_drop(ch_name_get(naming, "/local/scaling/wants/tabletserver", ch_in(env, CH_S),
-                                 &arena, &entry));
+    base_status_drop(
+        ch_name_get(naming, "/local/scaling/wants/tabletserver", ch_in(env, CH_S), &arena, &entry));
     ch_naming_free(naming);
     return entry;
 }
