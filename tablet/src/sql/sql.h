@@ -47,6 +47,9 @@ struct sql_table {
     const struct sql_family *families; /* sorted by name; borrowed until sql_close */
     size_t family_count;
     const Google__Bigtable__Admin__V2__Type__Struct *key_schema; /* borrowed too; may be NULL */
+    /* In place of a schema, for the table of a materialized view: one enum sql_kind for each field
+     * of its keys, which sql_view_key_put encodes. The fields are the columns `$0`, `$1` … */
+    struct base_bytes view_key;
 };
 /* Resolves names and types. False: the query has failed. */
 bool sql_compile(struct sql_query *query, struct sql_table table);
