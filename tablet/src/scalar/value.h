@@ -7,16 +7,17 @@
 
 #include "work.h"
 
+/* Materialized views store the numbers of the scalar kinds. */
 enum sql_kind {
-    SQL_NULL, /* as a type: that of the literal NULL, which fits everywhere */
-    SQL_BOOL,
-    SQL_INT64,
-    SQL_FLOAT32,
-    SQL_FLOAT64,
-    SQL_STRING, /* always valid UTF-8 */
-    SQL_BYTES,
-    SQL_TIMESTAMP,
-    SQL_DATE,
+    SQL_NULL = 0, /* as a type: that of the literal NULL, which fits everywhere */
+    SQL_BOOL = 1,
+    SQL_INT64 = 2,
+    SQL_FLOAT32 = 3,
+    SQL_FLOAT64 = 4,
+    SQL_STRING = 5, /* always valid UTF-8 */
+    SQL_BYTES = 6,
+    SQL_TIMESTAMP = 7,
+    SQL_DATE = 8,
     SQL_ARRAY,
     SQL_STRUCT,
     SQL_MAP, /* like an array of STRUCT<key, value>, sorted by key */

@@ -1,8 +1,8 @@
 /* prepared.c: prepared queries and resume tokens. Servers keep nothing between calls.
  *
- *   prepared query  'Q', the PrepareQueryRequest, 00 and the CRC-32C of a row key schema if there
- *                   is one, for each family its name and type, "/" and the CRC-32C of its logical
- *                   views if it reads any; CRC-32C
+ *   prepared query  'Q', the PrepareQueryRequest, 00 and the CRC-32C of a row key schema or a
+ *                   view's key if there is one, for each family its name and type, "/" and the
+ *                   CRC-32C of its logical views if it reads any; CRC-32C
  *   resume token    'R', fingerprint, CURRENT_TIMESTAMP, the last row key read (empty at the end of
  *                   the results), for each LIMIT the rows that it has seen; CRC-32C
  *
@@ -39,9 +39,10 @@ static void put_family(struct base_buf *buf, const struct sql_family *family)
 static void put_key_schema(struct base_buf *buf, const struct sql_table *table,
                            struct base_arena *arena)
 {
-    if (!table->key_schema)
+    if (!table->key_schema && table->view_key.len == 0)
         return;
-    struct base_bytes schema = ch_proto_bytes(arena, &table->key_schema->base);
+    struct base_bytes schema =
+        table->key_schema ? ch_proto_bytes(arena, &table->key_schema->base) : table->view_key;
     base_buf_put_u8(buf, 0);
     base_buf_put_le32(buf, base_crc32c(0, schema.data, schema.len));
 }
@@ -112,7 +113,7 @@ void sql_prepared_check(struct sql_query *query)
     }
     base_buf_clear(&one);
     put_views(&one, query);
-    bool changed = !base_bytes_eq(rest, base_buf_bytes(&one));
+    bool changed = (newer && table->view_key.len) || !base_bytes_eq(rest, base_buf_bytes(&one));
     base_buf_free(&one);
     if (changed ||
         ((newer || count < table->family_count) && query->execute->resume_token.len == 0))

@@ -93,8 +93,21 @@ enum sql_table_arg {
     ARG_WITH_HISTORY,
     SQL_TABLE_ARGS
 };
+/* A row key schema, or the key of a materialized view. */
+struct sql_key_format {
+    enum { KEY_SINGLETON, KEY_DELIMITED, KEY_ORDERED_CODE } layout;
+    struct base_bytes delimiter;
+    struct sql_key_part {
+        struct base_bytes name;
+        enum sql_kind kind;
+        bool big_endian; /* otherwise a number is in ordered code */
+        bool nullable;
+    } * fields;
+    size_t count; /* 0: the keys have no fields */
+};
 struct sql_scan {
     struct sql_table table;
+    struct sql_key_format key;
     struct sql_expr *args[SQL_TABLE_ARGS];
     bool history;
     int64_t from_us, to_us, versions; /* of each column, the newest cells in [from, to) */
@@ -169,11 +182,14 @@ bool sql_scan_give(struct sql_query *query);
 void sql_unpack_take(struct sql_query *query, struct sql_stage *stage);
 void sql_unpack_give(struct sql_query *query, struct sql_stage *stage);
 
-/* ---- row_key.c: the columns of a row key schema ---- */
+/* ---- row_key.c: the fields of row keys ---- */
 struct sql_scope;
 /* Adds them behind _key, which must be the scope's first column. */
 void sql_key_columns(struct sql_query *query, struct sql_scope *scope);
 struct sql_value sql_key_field(struct sql_query *query, struct base_bytes key, size_t index);
+/* Appends the key of a materialized view's row, which is never empty. The fields are scalars. Keys
+ * sort as ORDER BY does, and are equal if GROUP BY takes their fields for equal. */
+void sql_view_key_put(struct base_buf *key, const struct sql_value *fields, size_t count);
 /* The keys for which the condition can be true, by what it says of the first field. */
 struct sql_ranges sql_key_ranges(struct sql_query *query, const struct sql_expr *condition);
 

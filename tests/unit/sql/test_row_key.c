@@ -1,6 +1,7 @@
 /* The fields of a row key schema are columns. A key that does not fit fails only a query that uses
  * one, and a condition on the first field narrows the read without changing the answer. */
 #include "bed.h"
+#include "sql/query.h"
 #include "test.h"
 
 #define B BASE_BYTES_LIT
@@ -77,6 +78,36 @@ Test(sql_row_key, each_encoding_is_decoded)
     decodes(B("\0\x3f\x80\0\0\0\0\0\0\0"), "-9223372036854775808; ");
     decodes(B("\xff\xc0\x80\0\0\0\0\0\0\0"), NULL);
     decodes(B("\xc0"), NULL);
+    bed_destroy(&bed);
+}
+
+static void view_key_is(struct sql_value a, struct sql_value b, struct base_bytes wanted,
+                        const char *decoded)
+{
+    const uint8_t kinds[] = { a.kind ?: SQL_STRING, b.kind ?: SQL_INT64 };
+    struct base_buf key = { 0 };
+    sql_view_key_put(&key, (struct sql_value[]){ a, b }, 2);
+    cr_expect(base_bytes_eq(base_buf_keep(&bed.arena, &key), wanted), "%s", decoded);
+    bed.table.view_key = base_bytes_dup(&bed.arena, base_bytes(kinds, 2));
+    decodes(wanted, decoded);
+}
+
+Test(sql_row_key, the_keys_of_views_keep_their_stored_form)
+{
+    bed_init(&bed);
+    view_key_is(SQL_NO_VALUE, SQL_NO_VALUE, B("\0\0"), "NULL, NULL; ");
+    view_key_is(SQL_NO_VALUE, sql_int(256), B("\0\0\0\1\xc1\0\xff"), "NULL, 256; ");
+    view_key_is(sql_text(SQL_STRING, B("")), SQL_NO_VALUE, B("\0\xff"), "'', NULL; ");
+    view_key_is(sql_bool(true), (struct sql_value){ SQL_DATE, .i = -65 }, B("\x81\0\1\x3f\xbf"),
+                "TRUE, 1969-10-28; ");
+    view_key_is(sql_float(-0.0), sql_float(-1),
+                B("\x80\0\1\0\xff\x40\x10\0\xff\0\xff\0\xff\0\xff\0\xff\0\xff"), "0d, -1d; ");
+    view_key_is(sql_float(-NAN), SQL_NO_VALUE,
+                B("\0\xff\x3f\x80\0\xff\0\xff\0\xff\0\xff\0\xff\0\xff\0\xff"), "nand, NULL; ");
+    view_key_is(sql_text(SQL_BYTES, B("k")), sql_int(3), B("k\0\1\x83"), "b'k', 3; ");
+    cr_assert_str_eq(ask("SELECT `$1`, LENGTH(_key) FROM t WHERE `$0` = 'k'"), "3, 4; ");
+    bed.table.view_key.len = 1;
+    cr_assert(strstr(bed_execute(&bed), "FAILED_PRECONDITION"));
     bed_destroy(&bed);
 }
 
