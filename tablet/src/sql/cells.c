@@ -50,15 +50,25 @@ static struct sql_value column_of(struct sql_query *query, const struct sql_fami
     return kept ? sql_list(work, SQL_ARRAY, versions, kept) : SQL_NO_VALUE;
 }
 
+static struct sql_value time_of(const struct sql_scan *scan, const struct tab_cell *cells,
+                                size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (is_in_time(scan, &cells[i]))
+            return sql_int(cells[i].timestamp_us);
+    return SQL_NO_VALUE;
+}
+
 static struct sql_value family_of(struct sql_query *query, const struct sql_family *family,
-                                  const struct tab_cell *cells, size_t count)
+                                  const struct tab_cell *cells, size_t count, bool times)
 {
     struct sql_value *entries = sql_items(&query->work, count);
     size_t kept = 0;
     for (size_t at = 0, end = 0; entries && at < count; at = end) {
         while (end < count && base_bytes_eq(cells[end].qualifier, cells[at].qualifier))
             end++;
-        struct sql_value column = column_of(query, family, cells + at, end - at);
+        struct sql_value column = times ? time_of(&query->scan, cells + at, end - at)
+                                        : column_of(query, family, cells + at, end - at);
         if (column.kind != SQL_NULL)
             entries[kept++] =
                 sql_pair(&query->work, sql_text(SQL_BYTES, cells[at].qualifier), column);
@@ -78,6 +88,7 @@ bool sql_scan_give(struct sql_query *query)
     const struct sql_table *table = &query->scan.table;
     const struct tab_row *row = query->scan.row;
     struct sql_value *maps = query->slots + SQL_FAMILY_SLOT;
+    struct sql_value *times = query->scan.time_slot ? query->slots + query->scan.time_slot : NULL;
     bool exists = false;
     query->scan.row = NULL;
     if (!row || table->family_count == 0)
@@ -86,6 +97,8 @@ bool sql_scan_give(struct sql_query *query)
     query->slots[SQL_KEY_SLOT] = sql_text(SQL_BYTES, row->key);
     for (size_t i = 0; i < table->family_count; i++)
         maps[i] = sql_list(&query->work, SQL_MAP, NULL, 0);
+    if (times)
+        memcpy(times, maps, table->family_count * sizeof(*maps));
     for (size_t at = 0, end = 0; at < row->cell_count; at = end) {
         const struct tab_cell *cells = row->cells + at;
         while (end < row->cell_count && base_bytes_eq(row->cells[end].family, cells->family))
@@ -93,7 +106,9 @@ bool sql_scan_give(struct sql_query *query)
         const struct sql_family *family =
             bsearch(&cells->family, table->families, table->family_count, sizeof(*family), by_name);
         if (family)
-            maps[family - table->families] = family_of(query, family, cells, end - at);
+            maps[family - table->families] = family_of(query, family, cells, end - at, false);
+        if (family && times)
+            times[family - table->families] = family_of(query, family, cells, end - at, true);
     }
     return exists;
 }
@@ -127,6 +142,12 @@ static int newest_first(const void *x, const void *y)
     return (a->number > b->number) - (a->number < b->number);
 }
 
+static int oldest_first(const void *x, const void *y)
+{
+    const struct sql_version *a = x, *b = y;
+    return a->timestamp_us == b->timestamp_us ? newest_first(a, b) : newest_first(b, a);
+}
+
 void sql_unpack_take(struct sql_query *query, struct sql_stage *stage)
 {
     for (uint32_t column = 0; column < stage->exprs.count; column++) {
@@ -137,7 +158,8 @@ void sql_unpack_take(struct sql_query *query, struct sql_stage *stage)
                          value.items[i].items[1]);
     }
     if (stage->count && !sql_failed(&query->work))
-        qsort(stage->versions, stage->count, sizeof(*stage->versions), newest_first);
+        qsort(stage->versions, stage->count, sizeof(*stage->versions),
+              stage->oldest_first ? oldest_first : newest_first);
 }
 
 void sql_unpack_give(struct sql_query *query, struct sql_stage *stage)

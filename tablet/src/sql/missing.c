@@ -40,6 +40,7 @@ const char *sql_missing_syntax(struct base_bytes before, struct base_bytes token
         { "ALL", "LIKE ALL", "LIKE" },
         { "UNNEST", "LIKE ANY", "ANY" },
         { "UNNEST", "LIKE SOME", "SOME" },
+        { "@{", "A hint" },
         { "|>", "Pipe syntax" },
         { "FROM", "Pipe syntax, in which a query begins with FROM,", FIRST },
         { "INSERT", NULL, FIRST },
@@ -78,7 +79,7 @@ bool sql_missing_function(struct base_bytes name)
     static const char of_bigtable[] =
         "CUME_DIST DENSE_RANK FIRST_VALUE LAG LAST_VALUE LEAD NORMALIZE NORMALIZE_AND_CASEFOLD "
         "NTH_VALUE NTILE PERCENT_RANK PERCENTILE_CONT PERCENTILE_DISC RAND RANK ROW_NUMBER S2_* "
-        "ST_* ";
+        "ST_* CLUSTER_ATTRIBUTE VIEW_PARAMETERS ";
     static const char operators[] = "ANY KEY SOME "; /* as in LIKE ANY ('a%') and m[KEY(k)] */
     static const char of_other_products[] =
         "ARRAY_AVG ARRAY_FIND ARRAY_FIND_ALL ARRAY_FIRST_N ARRAY_MAX ARRAY_MIN ARRAY_SUM ARRAY_ZIP "

@@ -2,6 +2,7 @@
  * the parameters are known, so they narrow a read as literals do. */
 #include <stdlib.h>
 
+#include "ranges.h"
 #include "resolve.h"
 
 /* ---- constants ---- */
@@ -87,6 +88,103 @@ static void plan_limit(struct sql_query *query, size_t at)
         query->first = query->at = at;
 }
 
+/* ---- ORDER BY ---- */
+
+/* What the stages so far do with the rows of the table. */
+struct reading {
+    struct sql_exprs conditions;
+    const struct tab_span
+        *bounds; /* of the key's fields, by the conditions before the first sort */
+    bool row_for_row;
+    struct sql_stage *unpack; /* if no other stage makes several rows of one */
+};
+
+static bool is_slot(const struct sql_expr *expr, size_t slot)
+{
+    return expr->op == OP_SLOT && expr->index == slot;
+}
+
+/* Whether keys with equal fields before this one are in its order. Nothing stops a client from
+ * writing negative big-endian numbers, or texts with bytes that sort before the delimiter. */
+static bool field_sorts(const struct sql_key_format *key, size_t index, struct tab_span bounds,
+                        unsigned flags)
+{
+    const struct sql_key_part *type = &key->fields[index];
+    if (type->big_endian)
+        return base_bytes_cmp(bounds.start, SQL_FIRST_NEGATIVE) >= 0 ||
+               (bounds.end.len && base_bytes_cmp(bounds.end, SQL_FIRST_NEGATIVE) <= 0);
+    if (type->nullable && bounds.start.len == 0)
+        return !(flags & SQL_DESCENDING) == !(flags & SQL_NULLS_LAST);
+    return key->layout != KEY_DELIMITED || !sql_is_text(type->kind) || index + 1 == key->count;
+}
+
+/* How far a read in one direction does the work of a sort. */
+struct order {
+    size_t terms; /* of ORDER BY */
+    bool unique;  /* no two keys are equal in those */
+    bool reversed;
+};
+
+/* A field with only one possible value counts neither in the key nor in ORDER BY. */
+static struct order key_order(const struct sql_query *query, const struct sql_stage *sort,
+                              const struct tab_span *bounds)
+{
+    const struct sql_key_format *key = &query->scan.key;
+    struct order order = { .reversed = query->scan.reads->reversed };
+    bool directed = false;
+    for (size_t next = 0, field;; order.terms++) {
+        while (next < key->count && bounds[next].point)
+            next++;
+        order.unique |= key->count && next == key->count;
+        if (order.unique || order.terms == sort->exprs.count)
+            return order;
+        const struct sql_expr *term = sort->exprs.at[order.terms];
+        unsigned flags = sort->node->kids[order.terms]->flags;
+        bool is_field = sql_is_key_field(query, term, &field);
+        if (is_field && (field < next || bounds[field].point))
+            continue;
+        if (directed && order.reversed != !!(flags & SQL_DESCENDING))
+            return order;
+        if (is_slot(term, SQL_KEY_SLOT))
+            order.unique = true;
+        else if (is_field && field == next && field_sorts(key, field, bounds[field], flags))
+            next++;
+        else
+            return order;
+        order.reversed = flags & SQL_DESCENDING;
+        directed = true;
+    }
+}
+
+/* Lets the read and UNPACK give the rows in the order of `sort`. False: they cannot. */
+static bool read_in_order(struct sql_query *query, struct reading *reading,
+                          const struct sql_stage *sort)
+{
+    struct sql_scan *scan = &query->scan;
+    struct sql_stage *unpack = reading->unpack;
+    struct sql_exprs terms = sort->exprs;
+    if (is_slot(terms.at[0], SQL_KEY_SLOT) && (reading->row_for_row || terms.count == 1)) {
+        scan->reads->reversed = !!(sort->node->kids[0]->flags & SQL_DESCENDING);
+        return true;
+    }
+    reading->bounds = reading->bounds ?: sql_key_bounds(query, reading->conditions);
+    struct order order = key_order(query, sort, reading->bounds);
+    size_t at = order.terms, field;
+    while (order.unique && at < terms.count &&
+           (reading->row_for_row || sql_is_key_field(query, terms.at[at], &field)))
+        at++;
+    if (at < terms.count &&
+        !(order.unique && unpack && is_slot(terms.at[at], unpack->slot + unpack->exprs.count)))
+        return false;
+    if (scan->last_key.len && !scan->ordered_by_fields) /* the token is from a server that sorts */
+        return false;
+    if (at < terms.count)
+        unpack->oldest_first = !(sort->node->kids[at]->flags & SQL_DESCENDING);
+    scan->reads->reversed = order.reversed;
+    scan->ordered_by_fields = true;
+    return true;
+}
+
 /* ---- the read ---- */
 
 static void add_conditions(struct sql_query *query, struct sql_exprs *conditions,
@@ -99,36 +197,42 @@ static void add_conditions(struct sql_query *query, struct sql_exprs *conditions
             sql_add(query, conditions, exprs.at[i]);
 }
 
-static bool sorts_by_key(const struct sql_stage *stage, bool keys_differ)
+/* Whether UNPACK gives at least one row for each that is read. Unlike a materialized view, a table
+ * may get a family that the query does not know. */
+static bool unpacks_every_row(const struct sql_query *query, const struct sql_stage *unpack)
 {
-    return stage->kind == STAGE_SORT && stage->exprs.at[0]->op == OP_SLOT &&
-           stage->exprs.at[0]->index == SQL_KEY_SLOT && (keys_differ || stage->exprs.count == 1);
+    bool all = unpack && query->scan.table.view_key.len;
+    for (size_t family = 0; all && family < query->scan.table.family_count; family++) {
+        all = false;
+        for (size_t i = 0; i < unpack->exprs.count; i++)
+            all |= is_slot(unpack->exprs.at[i], SQL_FAMILY_SLOT + family);
+    }
+    return all;
 }
 
 /* Follows the stages as long as each treats a row of the table without regard to the others. Their
- * conditions can narrow the read, and the read can do their ORDER BY _key. */
+ * conditions can narrow the read, and the read can do an ORDER BY in the order of the keys. */
 static void plan_read(struct sql_query *query)
 {
-    Google__Bigtable__V2__ReadRowsRequest *reads = query->scan.reads;
-    struct sql_exprs conditions = { 0 };
+    struct reading reading = { .row_for_row = true };
     struct sql_stage *stage;
-    bool row_for_row = true;
     for (size_t at = 1;; at++) {
         stage = query->stages[at];
-        if (sorts_by_key(stage, row_for_row)) {
-            reads->reversed = !!(stage->node->kids[0]->flags & SQL_DESCENDING);
+        if (stage->kind == STAGE_SORT && read_in_order(query, &reading, stage)) {
             *stage = (struct sql_stage){ STAGE_PROJECT };
         } else if (stage->kind == STAGE_FILTER) {
-            add_conditions(query, &conditions, stage->exprs);
+            add_conditions(query, &reading.conditions, stage->exprs);
         } else if (stage->kind == STAGE_UNNEST || stage->kind == STAGE_UNPACK) {
-            row_for_row = false;
+            reading.unpack = reading.row_for_row && stage->kind == STAGE_UNPACK ? stage : NULL;
+            reading.row_for_row = false;
         } else if (stage->kind != STAGE_PROJECT) {
             break;
         }
     }
-    if (sql_push_down(query, conditions) && row_for_row && stage->kind == STAGE_LIMIT &&
-        stage->stop <= INT64_MAX)
-        reads->rows_limit = (int64_t)(stage->stop - stage->seen);
+    if (sql_push_down(query, reading.conditions) && stage->kind == STAGE_LIMIT &&
+        stage->stop <= INT64_MAX &&
+        (reading.row_for_row || unpacks_every_row(query, reading.unpack)))
+        query->scan.reads->rows_limit = (int64_t)(stage->stop - stage->seen);
 }
 
 void sql_plan(struct sql_query *query)

@@ -4,7 +4,8 @@
  *                   view's key if there is one, for each family its name and type, "/" and the
  *                   CRC-32C of its logical views if it reads any; CRC-32C
  *   resume token    'R', fingerprint, CURRENT_TIMESTAMP, the last row key read (empty at the end of
- *                   the results), for each LIMIT the rows that it has seen; CRC-32C
+ *                   the results), for each LIMIT the rows that it has seen, 01 if the read is
+ *                   ordered_by_fields; CRC-32C
  *
  * Numbers are varints, and bytes follow their length. Neither is signed, because a client gains
  * nothing by forging one: the table is looked up in the instance that the call itself names. */
@@ -138,6 +139,9 @@ void sql_token_put(struct sql_query *query)
     for (size_t i = 0; i < query->stage_count; i++)
         if (query->stages[i]->kind == STAGE_LIMIT)
             base_buf_put_varint(token, query->stages[i]->seen);
+    /* An older server must refuse such a token, because it may read in the other direction. */
+    if (query->scan.ordered_by_fields && !query->over)
+        base_buf_put_u8(token, 1);
     seal(token);
 }
 
@@ -151,7 +155,8 @@ void sql_token_take(struct sql_query *query)
     for (size_t i = 0; good && i < query->stage_count; i++)
         if (query->stages[i]->kind == STAGE_LIMIT)
             good = base_take_varint(&in, &query->stages[i]->seen);
-    if (!good || in.len)
+    query->scan.ordered_by_fields = base_bytes_eq(in, BASE_BYTES_LIT("\1"));
+    if (!good || (in.len && !query->scan.ordered_by_fields))
         sql_fail(&query->work, BASE_INVALID_ARGUMENT,
                  "resume_token does not belong to this query with these parameters and columns");
     query->work.now_us = (int64_t)now_us;

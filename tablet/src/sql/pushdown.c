@@ -62,17 +62,6 @@ static row_filter *any_of(struct base_arena *arena, struct filters list)
     return filter;
 }
 
-static bool is_point(struct tab_span span)
-{
-    return span.end.len > 0 && span.end.data[span.end.len - 1] == 0 &&
-           base_bytes_eq(span.start, base_bytes(span.end.data, span.end.len - 1));
-}
-
-static bool is_everything(struct sql_ranges ranges)
-{
-    return ranges.count == 1 && ranges.spans->start.len == 0 && ranges.spans->end.len == 0;
-}
-
 static void add_range(struct sql_query *query, struct filters *list, size_t family,
                       struct tab_span qualifiers)
 {
@@ -99,7 +88,8 @@ static void add_many(struct sql_query *query, struct filters *list, size_t famil
     struct filters both = { 0 };
     struct base_buf regex = { 0 };
     add_range(query, &both, family, (struct tab_span){ span->start, end[-1].end });
-    for (; span < end && is_point(*span) && regex.len + 4 * span->end.len < REGEX_BYTES_MAX;
+    for (;
+         span < end && sql_span_is_point(*span) && regex.len + 4 * span->end.len < REGEX_BYTES_MAX;
          span++) {
         if (span > qualifiers.spans)
             base_buf_put_u8(&regex, '|');
@@ -149,9 +139,16 @@ struct uses {
     bool needs_cell;               /* a row that has none of these columns gives no result */
 };
 
+/* The family whose values or times are in the slot. For any other slot the number is too great. */
+static size_t family_in(const struct sql_query *query, size_t slot)
+{
+    size_t times = query->scan.time_slot;
+    return slot - (times && slot >= times ? times : SQL_FAMILY_SLOT);
+}
+
 static bool is_family(const struct sql_query *query, const struct sql_expr *expr)
 {
-    return expr->op == OP_SLOT && expr->index - SQL_FAMILY_SLOT < query->scan.table.family_count;
+    return expr->op == OP_SLOT && family_in(query, expr->index) < query->scan.table.family_count;
 }
 
 /* Whether it is fn(family, 'qualifier'), with a qualifier that fits into a filter. */
@@ -172,7 +169,7 @@ static struct tab_span qualifier_of(struct sql_query *query, const struct sql_ex
 static void note(struct sql_query *query, struct uses *uses, const struct sql_expr *family,
                  struct tab_span qualifiers, int64_t versions)
 {
-    struct sql_ranges *ranges = &uses->qualifiers[family->index - SQL_FAMILY_SLOT];
+    struct sql_ranges *ranges = &uses->qualifiers[family_in(query, family->index)];
     SQL_PUSH(&query->arena, ranges->spans, ranges->count, qualifiers);
     uses->versions = MAX(uses->versions, versions);
 }
@@ -213,7 +210,7 @@ static bool note_unnest(struct sql_query *query, struct uses *uses, const struct
                                 .index = stage->slot };
     struct sql_ranges keys = sql_ranges_of(query, &(struct sql_expr){ OP_AND, .args = conditions },
                                            entries ? sql_new_field(query, &element, 0) : &element);
-    if (keys.count == 0 || is_everything(keys))
+    if (keys.count == 0 || sql_ranges_are_everything(keys))
         return false;
     for (size_t i = 0; i < keys.count; i++)
         note(query, uses, array->args.at[0], keys.spans[i], entries ? INT64_MAX : 1);
@@ -245,7 +242,7 @@ static void add_columns(struct sql_query *query, struct filters *chain, struct u
     struct filters columns = { 0 }, families = { 0 }, first_cell = { 0 };
     for (size_t i = 0; i < family_count; i++) {
         struct sql_ranges qualifiers = sql_ranges_unite(uses.qualifiers[i]);
-        whole += is_everything(qualifiers);
+        whole += sql_ranges_are_everything(qualifiers);
         if (qualifiers.count)
             add_range(query, &families, i, (struct tab_span){ 0 });
         if (qualifiers.count > COLUMN_RANGES_MAX)
@@ -268,11 +265,13 @@ static void add_columns(struct sql_query *query, struct filters *chain, struct u
 
 /* ---- the times that UNPACK needs ---- */
 
-static bool uses_only_key(const struct sql_expr *expr)
+static bool uses_only_key(const struct sql_query *query, const struct sql_expr *expr)
 {
-    bool only = expr->op != OP_SLOT || expr->index == SQL_KEY_SLOT;
+    size_t field;
+    bool only =
+        expr->op != OP_SLOT || expr->index == SQL_KEY_SLOT || sql_is_key_field(query, expr, &field);
     for (size_t i = 0; only && i < expr->args.count; i++)
-        only = uses_only_key(expr->args.at[i]);
+        only = uses_only_key(query, expr->args.at[i]);
     return only;
 }
 
@@ -286,33 +285,32 @@ static const struct sql_stage *direct_unpack(const struct sql_query *query)
         for (size_t i = 0; i < stage->exprs.count; i++) {
             const struct sql_expr *expr = stage->exprs.at[i];
             if (sql_is_list(expr->type->kind) ? !is_column(query, expr, sql_fn_map_get)
-                                              : !uses_only_key(expr))
+                                              : !uses_only_key(query, expr))
                 return NULL;
         }
     }
 }
 
 /* Comparisons of _timestamp act as the table's arguments do. Not so with latest_n, which counts
- * the cells that they drop. */
-static void narrow_times(struct sql_query *query, struct sql_exprs conditions)
+ * the cells that they drop. Returns whether the times that are read all meet the test. */
+static bool narrow_times(struct sql_scan *scan, const struct sql_stage *unpack,
+                         const struct sql_expr *test)
 {
-    struct sql_scan *scan = &query->scan;
-    const struct sql_stage *unpack = scan->versions == INT64_MAX ? direct_unpack(query) : NULL;
-    for (size_t i = 0; unpack && i < conditions.count; i++) {
-        const struct sql_expr *test = conditions.at[i];
-        if (test->op != OP_CALL || test->function->fn != sql_fn_compare)
-            continue;
-        bool mirrored = test->args.at[0]->op == OP_VALUE;
-        const struct sql_expr *subject = test->args.at[mirrored];
-        struct sql_value time = test->args.at[!mirrored]->value;
-        if (subject->op != OP_SLOT || subject->index != unpack->slot + unpack->exprs.count ||
-            time.kind != SQL_TIMESTAMP)
-            continue;
-        if (!(test->function->variant & (mirrored ? SQL_GREATER : SQL_LESS)))
-            scan->from_us = MAX(scan->from_us, time.i);
-        if (!(test->function->variant & (mirrored ? SQL_LESS : SQL_GREATER)))
-            scan->to_us = MIN(scan->to_us, time.i + 1);
-    }
+    if (!unpack || scan->versions < INT64_MAX || test->op != OP_CALL ||
+        test->function->fn != sql_fn_compare)
+        return false;
+    bool mirrored = test->args.at[0]->op == OP_VALUE;
+    const struct sql_expr *subject = test->args.at[mirrored];
+    struct sql_value time = test->args.at[!mirrored]->value;
+    int64_t outcomes = test->function->variant;
+    if (subject->op != OP_SLOT || subject->index != unpack->slot + unpack->exprs.count ||
+        time.kind != SQL_TIMESTAMP)
+        return false;
+    if (!(outcomes & (mirrored ? SQL_GREATER : SQL_LESS)))
+        scan->from_us = MAX(scan->from_us, time.i + !(outcomes & SQL_EQUAL));
+    if (!(outcomes & (mirrored ? SQL_LESS : SQL_GREATER)))
+        scan->to_us = MIN(scan->to_us, time.i + !!(outcomes & SQL_EQUAL));
+    return outcomes != (SQL_LESS | SQL_GREATER);
 }
 
 /* ---- conditions ---- */
@@ -385,20 +383,25 @@ bool sql_push_down(struct sql_query *query, struct sql_exprs conditions)
     struct tab_span rest = unread(query);
     struct sql_ranges keys = { &rest, 1, true };
     struct filters chain = { 0 }, tests = { 0 };
+    const struct sql_stage *unpack = conditions.count ? direct_unpack(query) : NULL;
+    struct sql_exprs others = { 0 };
     for (size_t i = 0; i < conditions.count; i++) {
-        struct sql_ranges ranges = sql_ranges_of(query, conditions.at[i], &key);
-        ranges.exact = ranges.exact || add_test(query, &tests, conditions.at[i]);
+        struct sql_expr *condition = conditions.at[i];
+        struct sql_ranges ranges = sql_ranges_of(query, condition, &key);
+        if (!ranges.exact && !add_test(query, &tests, condition) &&
+            !narrow_times(scan, unpack, condition))
+            sql_add(query, &others, condition);
+        ranges.exact = true; /* sql_key_ranges answers for the others */
         keys = sql_ranges_intersect(query, keys, ranges);
-        if (scan->table.key_schema)
-            keys = sql_ranges_intersect(query, keys, sql_key_ranges(query, conditions.at[i]));
     }
-    narrow_times(query, conditions);
+    if (others.count)
+        keys = sql_ranges_intersect(query, keys, sql_key_ranges(query, others));
     if (keys.count == 0 || scan->from_us >= scan->to_us) {
         scan->reads = NULL;
         return false;
     }
     for (struct tab_span *span = keys.spans; span < keys.spans + keys.count; span++)
-        span->point = span->start.len && is_point(*span);
+        span->point = span->start.len && sql_span_is_point(*span);
     scan->access = access_of(keys, rest);
     struct uses uses = uses_of(query, conditions);
     uses.needs_cell |= tests.count > 0;

@@ -71,6 +71,7 @@ struct sql_stage {
     struct sql_exprs exprs, carried;
     size_t slot;         /* the first that it writes */
     uint64_t skip, stop; /* LIMIT passes the rows [skip, stop). SORT keeps `stop` rows; 0: all */
+    bool oldest_first;   /* UNPACK */
 
     struct base_arena arena; /* of the row that it has taken */
     size_t next, count;      /* of the rows that it makes of that one */
@@ -110,6 +111,8 @@ struct sql_scan {
     struct sql_key_format key;
     struct sql_expr *args[SQL_TABLE_ARGS];
     bool history;
+    bool ordered_by_fields; /* the read does an ORDER BY for which servers before level 6 sort */
+    size_t time_slot; /* from here on, each family's map from qualifiers to microseconds; 0: none */
     int64_t from_us, to_us, versions; /* of each column, the newest cells in [from, to) */
     Google__Bigtable__V2__ReadRowsRequest *reads;
     const char *access;        /* as in struct sql_summary */
@@ -190,8 +193,14 @@ struct sql_value sql_key_field(struct sql_query *query, struct base_bytes key, s
 /* Appends the key of a materialized view's row, which is never empty. The fields are scalars. Keys
  * sort as ORDER BY does, and are equal if GROUP BY takes their fields for equal. */
 void sql_view_key_put(struct base_buf *key, const struct sql_value *fields, size_t count);
-/* The keys for which the condition can be true, by what it says of the first field. */
-struct sql_ranges sql_key_ranges(struct sql_query *query, const struct sql_expr *condition);
+/* Whether it is a field of the row's key, under any alias. */
+bool sql_is_key_field(const struct sql_query *query, const struct sql_expr *expr, size_t *index);
+/* The bytes of a field, before ordered code escapes them. The value is not NULL. */
+struct base_bytes sql_key_encode(struct base_arena *arena, const struct sql_key_part *type,
+                                 struct sql_value value);
+void sql_key_put_escaped(struct base_buf *key, struct base_bytes field);
+/* The length of the number that `in` begins with. */
+size_t sql_key_number_length(const struct sql_key_part *type, struct base_bytes in);
 
 /* ---- wire.c: types and values as google.bigtable.v2 has them ---- */
 void sql_declare_parameters(struct sql_query *query);

@@ -350,6 +350,45 @@ static struct sql_expr *with_lambda(struct sql_query *query, const struct sql_sc
     return with_arg(query, with_arg(query, expr, array), body);
 }
 
+/* A map has no times, so the scan makes a second one for each family. A subquery that sorts must
+ * then carry it along. */
+static struct sql_expr *times_of(struct sql_query *query, const struct sql_expr *family)
+{
+    struct sql_scan *scan = &query->scan;
+    struct sql_expr *times =
+        make(query, family->node, OP_SLOT, sql_map_of(&query->work, sql_scalar(SQL_INT64)));
+    if (!scan->time_slot) {
+        scan->time_slot = query->slot_count;
+        query->slot_count += scan->table.family_count;
+    }
+    times->index = scan->time_slot + family->index - SQL_FAMILY_SLOT;
+    for (size_t i = 0; i < query->stage_count; i++) {
+        struct sql_exprs *carried = &query->stages[i]->carried;
+        bool lacks = query->stages[i]->kind == STAGE_SORT;
+        for (size_t j = 0; lacks && j < carried->count && sql_spend(&query->work, 8); j++)
+            lacks = carried->at[j]->index != times->index;
+        if (lacks)
+            sql_add(query, carried, times);
+    }
+    return times;
+}
+
+static struct sql_expr *write_timestamp(struct sql_query *query, const struct sql_scope *scope,
+                                        const struct sql_node *node)
+{
+    struct sql_expr *family = node->count == 2 ? sql_resolve(query, scope, node->kids[0]) : NULL;
+    if (!family || family->type->kind != SQL_MAP || node->flags & ~SQL_SAFE)
+        return WRONG(node, "WRITE_TIMESTAMP takes a family and a qualifier, such as (f, 'x')");
+    if (family->op != OP_SLOT || family->index - SQL_FAMILY_SLOT >= query->scan.table.family_count)
+        return REFUSE(node, "WRITE_TIMESTAMP of a map that is computed, grouped or unpacked");
+    struct sql_expr *args[2] = { times_of(query, family) };
+    args[1] = sql_resolve_as(query, scope, node->kids[1], SQL_BYTES, "The qualifier");
+    struct sql_expr *micros = apply(query, node, OP_CALL, sql_function_find(BASE_BYTES_LIT("[]")),
+                                    (struct sql_exprs){ args, 2 });
+    return apply(query, node, OP_CALL, sql_function_find(BASE_BYTES_LIT("TIMESTAMP_MICROS")),
+                 (struct sql_exprs){ &micros, 1 });
+}
+
 static struct sql_expr *call(struct sql_query *query, const struct sql_scope *scope,
                              const struct sql_node *node)
 {
@@ -374,6 +413,8 @@ static struct sql_expr *call(struct sql_query *query, const struct sql_scope *sc
         return with_lambda(query, scope, node, OP_FILTER);
     if (sql_is_word(node->text, "ARRAY_TRANSFORM"))
         return with_lambda(query, scope, node, OP_TRANSFORM);
+    if (sql_is_word(node->text, "WRITE_TIMESTAMP"))
+        return write_timestamp(query, scope, node);
     if (sql_missing_function(node->text))
         return REFUSE(node, "The function %s", SHOW(node->text));
     return WRONG(node, "Function not found: %s", SHOW(node->text));

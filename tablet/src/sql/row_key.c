@@ -5,7 +5,7 @@
  * so a text that has only zero bytes, or none, gets one more. All other kinds are numbers in
  * ordered code. A float's number has its sign and its other bits, and NaN is the least number. */
 #include "base/codec.h"
-#include "ranges.h"
+#include "client/rowset.h"
 #include "resolve.h"
 #include "scalar/calendar.h"
 
@@ -83,6 +83,21 @@ void sql_key_columns(struct sql_query *query, struct sql_scope *scope)
         sql_scope_add(query, scope, plain.columns[i]);
 }
 
+/* A FLOAT32 is encoded as its FLOAT64 is, so that cast changes nothing. */
+bool sql_is_key_field(const struct sql_query *query, const struct sql_expr *expr, size_t *index)
+{
+    if (expr->op == OP_CAST && expr->type->kind == SQL_FLOAT64 &&
+        expr->args.at[0]->type->kind == SQL_FLOAT32)
+        expr = expr->args.at[0];
+    for (size_t i = 0; expr->op == OP_SLOT && i < query->stage_count; i++) {
+        const struct sql_stage *stage = query->stages[i];
+        if (stage->kind == STAGE_PROJECT && expr->index - stage->slot < stage->exprs.count)
+            expr = stage->exprs.at[expr->index - stage->slot];
+    }
+    *index = expr->index;
+    return expr->op == OP_KEY_FIELD && expr->args.at[0]->index == SQL_KEY_SLOT;
+}
+
 /* ---- numbers ---- */
 
 static int64_t number_of(struct sql_value value)
@@ -113,7 +128,7 @@ static size_t ordered_length(struct base_bytes in)
     return ones;
 }
 
-static size_t number_length(const struct sql_key_part *type, struct base_bytes in)
+size_t sql_key_number_length(const struct sql_key_part *type, struct base_bytes in)
 {
     return type->big_endian ? 8 : ordered_length(in);
 }
@@ -121,7 +136,7 @@ static size_t number_length(const struct sql_key_part *type, struct base_bytes i
 static bool take_number(const struct sql_key_part *type, struct base_bytes in, int64_t *number)
 {
     bool ordered = !type->big_endian;
-    if (in.len == 0 || in.len > NUMBER_BYTES_MAX || in.len != number_length(type, in))
+    if (in.len == 0 || in.len > NUMBER_BYTES_MAX || in.len != sql_key_number_length(type, in))
         return false;
     bool negative = ordered && in.data[0] < 0x80;
     unsigned __int128 bits = 0;
@@ -130,7 +145,8 @@ static bool take_number(const struct sql_key_part *type, struct base_bytes in, i
     if (ordered)
         bits &= ((unsigned __int128)1 << 7 * in.len) - 1;
     *number = (int64_t)(uint64_t)(negative ? ~bits : bits);
-    return !ordered || bits <= INT64_MAX;
+    /* A number with more bytes than it needs would sort in the wrong place. */
+    return !ordered || (bits <= INT64_MAX && (in.len == 1 || bits >> (7 * in.len - 8)));
 }
 
 static struct base_bytes ordered_number(int64_t number, uint8_t memory[NUMBER_BYTES_MAX])
@@ -155,7 +171,20 @@ static bool is_zeros(struct base_bytes text)
     return true;
 }
 
-static void put_escaped(struct base_buf *key, struct base_bytes field)
+struct base_bytes sql_key_encode(struct base_arena *arena, const struct sql_key_part *type,
+                                 struct sql_value value)
+{
+    if (sql_is_text(value.kind))
+        return type->nullable && is_zeros(value.text) ? tab_key_after(arena, value.text)
+                                                      : value.text;
+    uint8_t *memory = base_arena_alloc(arena, NUMBER_BYTES_MAX);
+    if (!type->big_endian)
+        return ordered_number(number_of(value), memory);
+    base_put_be64(memory, (uint64_t)value.i);
+    return base_bytes(memory, 8);
+}
+
+void sql_key_put_escaped(struct base_buf *key, struct base_bytes field)
 {
     for (size_t i = 0; i < field.len; i++) {
         base_buf_put_u8(key, field.data[i]);
@@ -179,9 +208,10 @@ void sql_view_key_put(struct base_buf *key, const struct sql_value *fields, size
         if (fields[i].kind == SQL_NULL)
             base_buf_put(key, "\0\0", 2);
         else
-            put_escaped(key, text ? fields[i].text : ordered_number(number_of(fields[i]), memory));
+            sql_key_put_escaped(key, text ? fields[i].text
+                                          : ordered_number(number_of(fields[i]), memory));
         if (text && is_zeros(fields[i].text))
-            put_escaped(key, BASE_BYTES_LIT("\0"));
+            sql_key_put_escaped(key, BASE_BYTES_LIT("\0"));
     }
 }
 
@@ -194,7 +224,7 @@ static bool take_delimited(const struct sql_key_format *format, size_t index,
     struct base_bytes delimiter = format->delimiter;
     const struct sql_key_part *type = &format->fields[index];
     bool last = index + 1 == format->count;
-    size_t len = sql_is_text(type->kind) ? 0 : number_length(type, *rest);
+    size_t len = sql_is_text(type->kind) ? 0 : sql_key_number_length(type, *rest);
     if (len > rest->len)
         return false;
     const uint8_t *end = memmem(rest->data + len, rest->len - len, delimiter.data, delimiter.len);
@@ -266,40 +296,4 @@ struct sql_value sql_key_field(struct sql_query *query, struct base_bytes key, s
     }
     return SQL_ERROR(work, "The row key %s does not fit the table's row key schema",
                      sql_show(work, key));
-}
-
-/* ---- narrowing the read ---- */
-
-/* A key begins with its first field, but more follows. So the end of a span of fields may be no end
- * for their keys, if a field is a prefix of it. Ordered code keeps the bytes before a zero. */
-static struct tab_span keys_of(struct sql_query *query, struct tab_span fields)
-{
-    struct base_bytes start = fields.start, end = fields.end;
-    struct base_buf after = { 0 };
-    size_t common = 0;
-    if (ENCODED(query->scan.table.key_schema, ORDERED_CODE_BYTES) && start.len)
-        start.len = strnlen((const char *)start.data, start.len);
-    while (common < start.len && common < end.len && start.data[common] == end.data[common])
-        common++;
-    bool differ = common < start.len && common < end.len;
-    if (!differ || end.len > common + 1)
-        end = base_prefix_end(base_bytes(end.data, common + differ), &after)
-                  ? base_bytes_dup(&query->arena, base_buf_bytes(&after))
-                  : BASE_BYTES_EMPTY;
-    base_buf_free(&after);
-    return (struct tab_span){ start, end };
-}
-
-/* The result is called exact, because the caller has asked about _key too, and knows better. */
-struct sql_ranges sql_key_ranges(struct sql_query *query, const struct sql_expr *condition)
-{
-    struct sql_expr key = { OP_SLOT, .type = sql_scalar(SQL_BYTES), .index = SQL_KEY_SLOT };
-    const struct sql_expr *first = field_of(query, &key, 0);
-    struct sql_ranges ranges = { BASE_NEW(&query->arena, struct tab_span), 1 };
-    if (sql_is_text(first->type->kind))
-        ranges = sql_ranges_of(query, condition, first);
-    for (size_t i = 0; i < ranges.count; i++)
-        ranges.spans[i] = keys_of(query, ranges.spans[i]);
-    ranges.exact = true;
-    return sql_ranges_unite(ranges);
 }

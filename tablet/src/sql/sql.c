@@ -57,6 +57,8 @@ struct sql_query *sql_open_execute(const Google__Bigtable__V2__ExecuteQueryReque
     if (!request->prepared_query.len == !unprepared_text(request).len)
         sql_fail(&query->work, BASE_INVALID_ARGUMENT,
                  "Exactly one of query and prepared_query must be set");
+    else if (request->n_view_parameters)
+        sql_fail(&query->work, BASE_UNIMPLEMENTED, "view_parameters is not supported");
     else if (request->prepared_query.len)
         sql_prepared_take(query);
     return parse(query);

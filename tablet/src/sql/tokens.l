@@ -64,7 +64,7 @@ escape    \\(.|\n)
 "||"                                    return T_CONCAT;
 "=>"                                    return T_IS_GIVEN;
 "->"                                    return T_MAPS_TO;
-"|>"                                    return T_RESERVED;
+"|>"|"@{"                               return T_RESERVED;
 .                                       return (uint8_t)yytext[0];
 
 %%

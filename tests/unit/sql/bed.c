@@ -226,6 +226,13 @@ static const char *finish(struct bed *bed, struct sql_query *query, struct base_
     return text;
 }
 
+static bool compile(const struct bed *bed, struct sql_query *query)
+{
+    if (bed->view && sql_is_word(sql_table_id(query), "V"))
+        sql_expand_view(query, base_bytes_str(bed->view));
+    return sql_compile(query, sql_table_id(query).len ? bed->table : (struct sql_table){ 0 });
+}
+
 const char *bed_execute(struct bed *bed)
 {
     struct sql_query *query = sql_open_execute(bed->request);
@@ -233,7 +240,7 @@ const char *bed_execute(struct bed *bed)
     struct base_buf out = { 0 };
     size_t fed = 0, steps = 0;
     bed->rows_seen = bed->bytes_sent = bed->token_count = 0;
-    sql_compile(query, sql_table_id(query).len ? bed->table : (struct sql_table){ 0 });
+    compile(bed, query);
     if (sql_start(query, bed->options) && sql_reads(query))
         read_rows(&reading, sql_reads(query));
     for (enum sql_state state; (state = sql_step(query)) != SQL_OVER && ++steps < STEPS_MAX;) {
@@ -243,6 +250,7 @@ const char *bed_execute(struct bed *bed)
         else if (state == SQL_RESULTS)
             take_results(bed, query, &out);
     }
+    bed->rows_fed = fed;
     if (steps == STEPS_MAX)
         sql_fail(&query->work, BASE_DEADLINE_EXCEEDED, "too many steps");
     return finish(bed, query, &out);
@@ -256,7 +264,7 @@ const char *bed_query(struct bed *bed, struct base_bytes text)
                   "'ks': {'arrayType': {'elementType': {'bytesType': {}}}}}}");
     request->query = ch_data_of(text);
     struct sql_query *query = sql_open_prepare(request);
-    if (sql_compile(query, sql_table_id(query).len ? bed->table : (struct sql_table){ 0 }))
+    if (compile(bed, query))
         bed->request->prepared_query = ch_data_of(sql_prepared(query, &bed->arena));
     const char *error = finish(bed, query, &(struct base_buf){ 0 });
     bed->request->resume_token.len = 0;

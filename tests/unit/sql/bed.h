@@ -11,12 +11,14 @@ struct bed {
     struct tab_row *rows;
     size_t row_count;
     struct sql_table table;
+    const char *view; /* the query of the logical view v */
     struct sql_options options;
     Google__Bigtable__V2__ExecuteQueryRequest *request;
 
     /* Of the last run. */
     enum base_code code;
     size_t rows_seen, bytes_sent; /* by the filter; of values, behind it */
+    size_t rows_fed;              /* the query may be over before the read is */
     uint64_t rows_returned;
     const char *access;
     struct bed_token {

@@ -23,6 +23,7 @@ Test(sql_plans, read_only_what_is_needed)
     reads("SELECT * FROM t", 4, 30);
     reads("SELECT COUNT(*) FROM t", 4, 0);
     reads("SELECT f['y'] FROM t", 4, 3);
+    reads("SELECT WRITE_TIMESTAMP(f, 'y') FROM t", 4, 3);
     reads("SELECT f FROM t(as_of => TIMESTAMP_MICROS(1))", 4, 5);
     reads("SELECT f FROM t WHERE f['y'] = '9'", 4, 4);
     reads("SELECT 1 FROM t WHERE _key = @k OR _key LIKE 'ab%'", 2, 0);
@@ -124,7 +125,7 @@ static const char *const rules[128][18] = {
               "SELECT _key, e FROM $T $J UNNEST(MAP_ENTRIES(f)) e WHERE e.key $K AND $C $L",
               "SELECT * EXCEPT (f, g) FROM $H $J UNNEST(MAP_KEYS(g)) q $I WHERE q $K OR q $K $L" },
     ['E'] = { "1", "g['y'][SAFE_ORDINAL($D)].value", "ARRAY_LENGTH(f['x'])",
-              "MAP_CONTAINS_KEY(g, 'y')", "$G" },
+              "MAP_CONTAINS_KEY(g, 'y')", "WRITE_TIMESTAMP(g, 'x')", "$G" },
     ['G'] = { "f", "g['x']", "ARRAY_SLICE(f['y'], 0, 0)", "[STRUCT($M, 1)]" },
     ['X'] = { "", "WHERE _key $R $V", "WHERE f['x'] IS NULL" },
     ['U'] = { "_timestamp $R $M", "$M $R _timestamp", "TRUE", "($U OR $U)" },

@@ -78,6 +78,7 @@ Test(sql_row_key, each_encoding_is_decoded)
     decodes(B("\0\x3f\x80\0\0\0\0\0\0\0"), "-9223372036854775808; ");
     decodes(B("\xff\xc0\x80\0\0\0\0\0\0\0"), NULL);
     decodes(B("\xc0"), NULL);
+    decodes(B("\xc0\x3f"), NULL);
     bed_destroy(&bed);
 }
 
