@@ -16,8 +16,9 @@ target_include_directories(tablet_log PUBLIC ${CMAKE_SOURCE_DIR}/blockstore/incl
 strata_part(sstable PUBLIC_DEPS tablet_log proto_strata_tablet DEPS ${LEVELDB_LIBRARY} PkgConfig::RE2)
 strata_part(aggregate PUBLIC_DEPS tablet_metadata DEPS m)
 strata_part(engine PUBLIC_DEPS tablet_sstable tablet_aggregate)
-strata_part(server PUBLIC_DEPS tablet_catalog tablet_placing tablet_engine proto_longrunning)
-strata_part(master PUBLIC_DEPS tablet_placing tablet_sstable tablet_catalog proto_longrunning)
+strata_part(materialized PUBLIC_DEPS tablet_catalog tablet_engine)
+strata_part(server PUBLIC_DEPS tablet_materialized tablet_placing proto_longrunning)
+strata_part(master PUBLIC_DEPS tablet_placing tablet_materialized proto_longrunning)
 strata_part(compactor PUBLIC_DEPS tablet_engine)
 strata_whole(tablet_core tablet_compactor tablet_server tablet_master)
 

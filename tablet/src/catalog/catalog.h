@@ -1,7 +1,9 @@
-/* catalog.h: finds what the name in a query's FROM stands for: a table, or a logical view that may
- * name another one. Tabletservers use it to run queries, and the master to check a view's query.
+/* catalog.h: finds what the name in a query's FROM stands for: a table, a materialized view, or a
+ * logical view that may name any of these. Tabletservers use it to run queries, and the master to
+ * check a view's query.
  *
- * A view is read from METADATA for each query, so a change holds as soon as it is answered. */
+ * A logical view is read from METADATA for each query, so a change holds as soon as it is
+ * answered. */
 #ifndef TAB_CATALOG_H
 #define TAB_CATALOG_H
 
@@ -25,5 +27,14 @@ struct tab_catalog {
  * left in `query`. NOT_FOUND: there is no such table or view. */
 struct base_status tab_catalog_resolve(const struct tab_catalog *catalog, struct sql_query *query,
                                        struct sql_table *table) CH_WAITS BASE_MUST_CHECK;
+/* Describes the table with this ID. NOT_FOUND: there is none, though there may be a view. */
+struct base_status tab_catalog_table(const struct tab_catalog *catalog, struct base_bytes id,
+                                     struct sql_table *table) CH_WAITS BASE_MUST_CHECK;
+
+/* A copy of a description, as a record stores it. */
+Strata__Tablet__V1__SqlSchema *tab_sql_schema_of(struct sql_table table, struct base_arena *arena);
+/* The result borrows from both arguments. */
+struct sql_table tab_sql_table_of(const Strata__Tablet__V1__SqlSchema *schema,
+                                  struct base_bytes name, struct base_arena *arena);
 
 #endif

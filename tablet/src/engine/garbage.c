@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/search.h"
+#include "metadata/materialized.h"
 #include "metadata/times.h"
 #include "sstable/quantiles.h"
 #include "sstable/sstable.h"
@@ -37,7 +38,10 @@ static const family_contents *contents_of(const file_meta *file, uint32_t id)
 /* A change stays an hour longer than it can be read, because clocks differ. */
 int64_t tab_changes_kept_from_us(const struct tab_schema *schema, int64_t now_us)
 {
-    return tab_stream_horizon_us(schema->stream, now_us) - TAB_HOUR_US;
+    int64_t from_us = schema->stream ? tab_stream_horizon_us(schema->stream, now_us) : INT64_MAX;
+    if (schema->inner_stream)
+        from_us = MIN(from_us, now_us - TAB_INNER_STREAM_HOURS * TAB_HOUR_US);
+    return from_us - TAB_HOUR_US;
 }
 
 /* Tokens and changes expire as if they had a maximum age. False: the family was dropped, or the
@@ -48,7 +52,7 @@ static bool rule_of(const struct tab_schema *schema, uint32_t id, int64_t now_us
     *gc = family ? family->gc : (struct tab_gc){ TAB_GC_AGE };
     if (id == TAB_TOKENS)
         gc->age_us = TAB_TOKEN_KEPT_S * 1000000LL;
-    else if (id == TAB_CHANGES && schema->stream)
+    else if (id == TAB_CHANGES && tab_schema_records_changes(schema))
         gc->age_us = now_us - tab_changes_kept_from_us(schema, now_us);
     else
         return family != NULL;

@@ -36,6 +36,18 @@ bool tab_edit_next(struct base_bytes *rest, struct base_bytes *key, struct base_
     return base_take_lenbytes(rest, key) && base_take_lenbytes(rest, value);
 }
 
+struct base_bytes tab_edit_next_row(struct base_bytes *rest, struct base_buf *scratch,
+                                    struct base_bytes *row)
+{
+    struct base_bytes all = *rest, ahead = *rest, encoded = BASE_BYTES_EMPTY, key, value;
+    while (tab_edit_next(&ahead, &key, &value) && base_bytes_starts_with(key, encoded)) {
+        encoded = encoded.len ? encoded : tab_key_row(key);
+        *rest = ahead;
+    }
+    *row = encoded.len ? tab_key_plain(encoded, true, scratch) : BASE_BYTES_EMPTY;
+    return base_bytes(all.data, all.len - rest->len);
+}
+
 void tab_edit_number(struct tab_edit *edit, uint64_t seq)
 {
     struct base_bytes rest = base_buf_bytes(&edit->bytes), key, value;

@@ -29,6 +29,9 @@ void tab_edit_put(struct tab_edit *edit, struct base_bytes key, struct base_byte
 void tab_edit_number(struct tab_edit *edit, uint64_t seq);
 /* Takes the next entry. False: the end, or malformed bytes. */
 bool tab_edit_next(struct base_bytes *rest, struct base_bytes *key, struct base_bytes *value);
+/* Takes and returns the next entries that have one row. *row is in them or in `scratch`. */
+struct base_bytes tab_edit_next_row(struct base_bytes *rest, struct base_buf *scratch,
+                                    struct base_bytes *row);
 
 /* INVALID_ARGUMENT: the key is empty or too long, or there are no or too many `what`: "mutations"
  * or "rules". */

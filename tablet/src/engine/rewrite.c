@@ -259,7 +259,7 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
     struct base_status status = BASE_STATUS_OK;
     work.start = job->start.len ? row_key(arena, job->start) : TAB_CHANGES_END;
     work.end = row_key(arena, job->end);
-    if (work.schema->stream)
+    if (tab_schema_records_changes(work.schema))
         status = copy_entries(&work, merge, &keep, pace, BASE_BYTES_EMPTY, TAB_CHANGES_END);
     if (!base_failed(status))
         status = copy_entries(&work, merge, &keep, pace, work.start, work.end);

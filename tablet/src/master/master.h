@@ -74,7 +74,7 @@ struct tab_master {
     ch_time tables_changed; /* they may change until then */
     struct base_buf locks;  /* the servers' locks as text, when the logs were last listed */
     struct tab_move *moves;
-    bool balancing, sweeping, has_redo;
+    bool balancing, sweeping, completing_views, has_redo;
     ch_time measured;     /* from then on the servers' figures show the last step by load */
     ch_time events_until; /* each event of a move adds to it, which limits their rate */
     unsigned untold_moves;
@@ -217,6 +217,13 @@ struct base_status tab_master_tables(struct tab_master *master, const char *pref
 /* FAILED_PRECONDITION: the table has something that the cell's feature level does not allow yet. */
 struct base_status tab_master_check_level(
     const struct tab_master *master, const Strata__Tablet__V1__TableMeta *table) BASE_MUST_CHECK;
+/* A number that no table has had. */
+struct base_status tab_master_new_number(struct tab_master *master, ch_time deadline,
+                                         uint64_t *number) CH_WAITS BASE_MUST_CHECK;
+/* SQL names tables and both kinds of views alike. FAILED_PRECONDITION: one of another kind has the
+ * ID of this name. From ALREADY_EXISTS, programs would conclude that they can use theirs. */
+struct base_status tab_master_check_id(struct tab_master *master, struct base_bytes name,
+                                       ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Gives a new table its number, and creates its record. Unless `mark` is empty, the table is
  * unfinished (tablet/mark.h). ALREADY_EXISTS: its name is taken. */
 struct base_status tab_master_put_table(struct tab_master *master,
@@ -229,6 +236,11 @@ struct base_status tab_master_put_table(struct tab_master *master,
 typedef struct base_status tab_change_table_fn(void *self, Strata__Tablet__V1__TableMeta *table,
                                                struct base_arena *arena, bool *keep);
 struct base_status tab_master_change_table(
+    struct tab_master *master, struct base_bytes name, tab_change_table_fn *change, void *self,
+    ch_time deadline, struct base_arena *arena,
+    Strata__Tablet__V1__TableMeta **table) CH_WAITS BASE_MUST_CHECK;
+/* The same, but the table may also be one of a materialized view. */
+struct base_status tab_master_change_record(
     struct tab_master *master, struct base_bytes name, tab_change_table_fn *change, void *self,
     ch_time deadline, struct base_arena *arena,
     Strata__Tablet__V1__TableMeta **table) CH_WAITS BASE_MUST_CHECK;

@@ -19,6 +19,7 @@
 #include "master.h"
 #include "master/backup/deletion.h"
 #include "master/salvage/salvage.h"
+#include "master/views/views.h"
 
 enum {
     AGAIN_MS = 100,
@@ -436,8 +437,10 @@ static CH_WAITS struct base_status put_right(struct pass *pass)
     BASE_TRY(tab_salvage_metadata(master));
     BASE_TRY(pass_metadata(pass));
     BASE_TRY(tab_salvage_tables(master));
-    if (read_tables)
+    if (read_tables) {
         BASE_TRY(tab_tables_read(master, step(master), &master->tables));
+        tab_master_check_mviews(master);
+    }
     reopen_tables(master);
     BASE_TRY(pass_gaps(pass));
     complete_tables(pass);

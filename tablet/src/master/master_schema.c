@@ -8,6 +8,7 @@
 #include "master/admin/master_admin.h"
 #include "master/admin/master_quota.h"
 #include "master/backup/backup.h"
+#include "metadata/materialized.h"
 #include "metadata/schema.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -65,9 +66,8 @@ static CH_WAITS struct base_status write_table(struct tab_master *master, const 
     return tab_meta_put(master->metadata, row, &table->base, create, deadline);
 }
 
-/* A number that no table has had. */
-static CH_WAITS struct base_status new_number(struct tab_master *master, ch_time deadline,
-                                              uint64_t *number)
+struct base_status tab_master_new_number(struct tab_master *master, ch_time deadline,
+                                         uint64_t *number)
 {
     struct base_arena arena = { 0 };
     struct base_buf key = { 0 };
@@ -97,27 +97,36 @@ static struct base_status name_is_taken(const table_meta *table)
                             BASE_FMT(ch_bytes_of(table->name)));
 }
 
-/* SQL names tables and logical views alike. The error is not ALREADY_EXISTS, from which programs
- * conclude that they can use the table. */
-static CH_WAITS struct base_status check_no_view(struct tab_master *master, struct base_bytes table,
-                                                 ch_time deadline)
+struct base_status tab_master_check_id(struct tab_master *master, struct base_bytes name,
+                                       ch_time deadline)
 {
-    struct base_arena arena = { 0 };
-    struct tab_meta_row row;
-    struct base_bytes id = tab_name_id(table);
-    const char *name =
-        base_arena_printf(&arena, "%.*s" TAB_LOGICAL_VIEWS_PART "%.*s",
-                          BASE_FMT(tab_name_head(table, TAB_INSTANCE_PARTS)), BASE_FMT(id));
-    struct base_status status =
-        tab_meta_get_named(master->metadata, TAB_META_LOGICAL_VIEW, "Logical view",
-                           base_bytes_str(name), deadline, &arena, &row);
-    base_arena_free(&arena);
-    if (base_failed(status))
-        return base_status_unless(status, BASE_NOT_FOUND);
-    return base_status_make(BASE_FAILED_PRECONDITION,
-                            "The instance has a logical view named %.*s. Delete the view, or give "
-                            "the table another ID",
-                            BASE_FMT(id));
+    static const struct {
+        char letter;
+        const char *part, *what;
+    } kinds[] = { { 't', "/tables/", "table" },
+                  { TAB_META_LOGICAL_VIEW, TAB_LOGICAL_VIEWS_PART, "logical view" },
+                  { 't', TAB_MVIEWS_PART, "materialized view" } };
+    struct base_bytes id = tab_name_id(name);
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        struct base_arena arena = { 0 };
+        struct tab_meta_row row;
+        if (tab_name_has(name, TAB_INSTANCE_PARTS, kinds[i].part))
+            continue;
+        const char *other = base_arena_printf(&arena, "%.*s%s%.*s",
+                                              BASE_FMT(tab_name_head(name, TAB_INSTANCE_PARTS)),
+                                              kinds[i].part, BASE_FMT(id));
+        struct base_status status =
+            tab_meta_get_named(master->metadata, kinds[i].letter, kinds[i].what,
+                               base_bytes_str(other), deadline, &arena, &row);
+        base_arena_free(&arena);
+        if (!base_failed(status))
+            return base_status_make(
+                BASE_FAILED_PRECONDITION,
+                "The instance has a %s named %.*s. Delete it, or choose another ID", kinds[i].what,
+                BASE_FMT(id));
+        BASE_TRY(base_status_unless(status, BASE_NOT_FOUND));
+    }
+    return BASE_STATUS_OK;
 }
 
 /* A DeleteTable may have ended before it told the servers. One that still knew the old table would
@@ -156,8 +165,9 @@ struct base_status tab_master_put_table(struct tab_master *master, table_meta *t
                                         struct base_bytes mark, ch_time deadline)
 {
     struct base_buf key = { 0 };
-    BASE_TRY(check_no_view(master, ch_bytes_of(table->name), deadline));
-    BASE_TRY(new_number(master, deadline, &table->id));
+    if (tab_table_role(ch_bytes_of(table->name)) != TAB_MVIEW_STATE)
+        BASE_TRY(tab_master_check_id(master, ch_bytes_of(table->name), deadline));
+    BASE_TRY(tab_master_new_number(master, deadline, &table->id));
     BASE_TRY(free_name(master, table, deadline));
     if (mark.len) {
         struct base_arena arena = { 0 };
@@ -181,6 +191,15 @@ struct base_status tab_master_change_table(struct tab_master *master, struct bas
                                            tab_change_table_fn *change, void *self,
                                            ch_time deadline, struct base_arena *arena,
                                            table_meta **table)
+{
+    BASE_TRY(tab_check_plain_table(name));
+    return tab_master_change_record(master, name, change, self, deadline, arena, table);
+}
+
+struct base_status tab_master_change_record(struct tab_master *master, struct base_bytes name,
+                                            tab_change_table_fn *change, void *self,
+                                            ch_time deadline, struct base_arena *arena,
+                                            table_meta **table)
 {
     for (;;) {
         struct tab_meta_row row;
@@ -329,8 +348,8 @@ struct base_status tab_master_make_tablets(struct tab_master *master, const tabl
     struct base_status status = tab_master_put_tablets(master, table, tablets, count, deadline);
     table_meta *now;
     if (!base_failed(status))
-        status = tab_master_change_table(master, ch_bytes_of(table->name), complete,
-                                         (void *)&table->id, deadline, &arena, &now);
+        status = tab_master_change_record(master, ch_bytes_of(table->name), complete,
+                                          (void *)&table->id, deadline, &arena, &now);
     if (table->backup_policy)
         tab_backup_worker_wake(master);
     base_arena_free(&arena);

@@ -6,7 +6,7 @@
  * |---|---|
  * | be64 table, 00, end row | TabletMeta of the tablet of `table` that ends (open) at `end row` |
  * | be64 table, 01 | the same, of the table's last tablet |
- * | be64 1 (schema), "t", table name | TableMeta |
+ * | be64 1 (schema), "t", table name | TableMeta, also of the tables of materialized.h |
  * | be64 1, "i", instance name | google.bigtable.admin.v2.Instance |
  * | be64 1, "c", cluster name | google.bigtable.admin.v2.Cluster |
  * | be64 1, "p", app profile name | google.bigtable.admin.v2.AppProfile |

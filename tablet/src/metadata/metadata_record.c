@@ -1,5 +1,6 @@
 /* metadata_record.c: the messages in METADATA's rows: see metadata.h. */
 #include "chassis/proto.h"
+#include "materialized.h"
 #include "metadata.h"
 
 typedef Strata__Tablet__V1__TabletMeta tablet_meta;
@@ -55,7 +56,8 @@ struct base_status tab_meta_get_table(struct tab_metadata *metadata, struct base
 {
     struct tab_meta_row unused;
     row = row ? row : &unused;
-    BASE_TRY(tab_meta_get_named(metadata, 't', "Table", name, deadline, arena, row));
+    const char *what = tab_table_role(name) == TAB_MVIEW_ROWS ? "Materialized view" : "Table";
+    BASE_TRY(tab_meta_get_named(metadata, 't', what, name, deadline, arena, row));
     return ch_proto_decode(&strata__tablet__v1__table_meta__descriptor, row->value, arena,
                            (ProtobufCMessage **)table);
 }

@@ -142,6 +142,7 @@ struct tab_schema *tab_schema_new(const Strata__Tablet__V1__TableMeta *meta)
     struct tab_schema *schema = schema_alloc(meta->n_families);
     schema->meta = (Strata__Tablet__V1__TableMeta *)ch_proto_copy(&meta->base, &schema->arena);
     schema->stream = schema->meta->stream;
+    schema->inner_stream = meta->inner_stream;
     schema->table = meta->id;
     schema->version = meta->version;
     schema->name = base_bytes_cstr(&schema->arena, ch_bytes_of(meta->name));

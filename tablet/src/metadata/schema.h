@@ -60,7 +60,8 @@ struct tab_schema {
     bool has_groups;                              /* some family has files of its own */
     bool versioned;                               /* see tablet/versions.h */
     const Strata__Tablet__V1__TableMeta *meta;    /* NULL for METADATA */
-    const Strata__Tablet__V1__StreamMeta *stream; /* NULL: changes are not recorded */
+    const Strata__Tablet__V1__StreamMeta *stream; /* NULL: clients can read no changes */
+    uint64_t inner_stream;                        /* 0: it has no materialized views */
     struct base_arena arena;
 };
 struct tab_schema *tab_schema_new(const Strata__Tablet__V1__TableMeta *meta);
@@ -78,6 +79,10 @@ static inline int64_t tab_schema_round(const struct tab_schema *schema, int64_t 
 static inline bool tab_schema_is_closed(const struct tab_schema *schema)
 {
     return schema->meta && schema->meta->closed;
+}
+static inline bool tab_schema_records_changes(const struct tab_schema *schema)
+{
+    return schema->stream || schema->inner_stream;
 }
 /* Changes from this time on can be read. */
 int64_t tab_stream_horizon_us(const Strata__Tablet__V1__StreamMeta *stream, int64_t now_us);

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/codec.h"
 #include "hll.h"
 
 enum {
@@ -357,6 +358,151 @@ struct sql_value sql_total_result(struct sql_work *work, const struct sql_total 
         return total->whole == (int64_t)total->whole ? sql_int((int64_t)total->whole)
                                                      : SQL_ERROR(work, "INT64 overflow in SUM");
     }
+}
+
+/* ---- stored totals ---- */
+
+/* For LEAST, GREATEST and ANY, `whole` counts the further parts that have the same value. */
+struct part {
+    struct sql_total total;
+    struct sql_value value;
+};
+
+static bool is_sketch(int64_t variant)
+{
+    return variant >= HLL_MERGE && variant <= HLL_INIT;
+}
+
+enum sql_merging sql_total_merging(const struct sql_function *function)
+{
+    int64_t variant = function->variant;
+    if (variant > BIT_XOR || function->flags & SQL_ONCE)
+        return SQL_NO_MERGE;
+    bool subtracts =
+        variant <= COUNTIF || variant == SUM_WHOLE || variant == AVG_WHOLE || variant == BIT_XOR;
+    return subtracts ? SQL_SUBTRACTS : SQL_MERGES;
+}
+
+const struct sql_function *sql_total_merger(const struct sql_function *function)
+{
+    return function->variant == HLL_INIT
+               ? sql_function_find(BASE_BYTES_LIT("HLL_COUNT.MERGE_PARTIAL"))
+               : function;
+}
+
+void sql_total_put(struct sql_work *work, const struct sql_total *total,
+                   const struct sql_function *function, struct base_buf *out)
+{
+    bool sketch = is_sketch(function->variant);
+    unsigned __int128 whole = sketch ? 0 : total->whole;
+    if (total->count == 0)
+        return;
+    base_buf_put_varint(out, (uint64_t)total->count);
+    base_buf_put_varint(out, (uint64_t)whole);
+    base_buf_put_varint(out, (uint64_t)(whole >> 64));
+    if (!total->kept)
+        return;
+    struct sql_value value =
+        sketch ? sketch_of(work, total, function->variant) : total->kept->value;
+    base_buf_put_u8(out, value.kind);
+    sql_put_key(out, value);
+}
+
+static struct part part_of(struct sql_work *work, struct base_bytes in)
+{
+    struct part part = { 0 };
+    uint64_t count = 0, low = 0, high = 0;
+    uint8_t kind;
+    if (in.len && !(base_take_varint(&in, &count) && base_take_varint(&in, &low) &&
+                    base_take_varint(&in, &high)))
+        sql_fail(work, BASE_DATA_LOSS, "A stored total is malformed");
+    part.total.count = (int64_t)count;
+    part.total.whole = (__int128)((unsigned __int128)high << 64 | low);
+    if (base_take_u8(&in, &kind))
+        part.value = sql_take_key(work, &in, kind);
+    return part;
+}
+
+static void merge_part(struct sql_work *work, struct sql_total *total, int64_t variant,
+                       const struct part *part)
+{
+    switch (variant) {
+    case HLL_MERGE ... HLL_INIT:
+        add_to_sketch(work, total, variant, &part->value, 1);
+        break;
+    case SUM_REAL:
+    case AVG_REAL:
+        total->real += part->total.real;
+        break;
+    case LEAST ... ANY:
+        if (total->kept && sql_order(&part->value, &total->kept->value) == 0) {
+            total->whole += part->total.whole + 1;
+        } else if (!total->kept || replaces(variant, &part->value, &total->kept->value)) {
+            sql_total_destroy(work, total);
+            keep(work, total, part->value);
+            total->whole = part->total.whole;
+        }
+        break;
+    case BIT_AND:
+        total->whole = total->count ? total->whole & part->total.whole : part->total.whole;
+        break;
+    case BIT_OR:
+        total->whole |= part->total.whole;
+        break;
+    case BIT_XOR:
+        total->whole ^= part->total.whole;
+        break;
+    default:
+        total->whole += part->total.whole;
+    }
+    total->count += part->total.count;
+}
+
+/* A sketch or a set of bits forgets nothing, which is right if the new part contains the old. */
+static bool retract_part(struct sql_work *work, struct sql_total *total, int64_t variant,
+                         const struct part *old, const struct part *new)
+{
+    total->count -= old->total.count;
+    switch (variant) {
+    case HLL_MERGE ... HLL_INIT:
+        return new->total.count &&sql_is_true(
+            sql_equal(new->value, sql_hll_sketch(work, sql_pair(work, new->value, old->value), 2,
+                                                 SQL_HLL_PRECISION)));
+    case SUM_REAL:
+    case AVG_REAL: /* rounding errors would add up, and an infinity would stay */
+        return false;
+    case LEAST ... ANY:
+        return total->kept && (sql_order(&old->value, &total->kept->value) || total->whole-- > 0);
+    case BIT_AND:
+        return new->total.count && !(new->total.whole & ~old->total.whole);
+    case BIT_OR:
+        return !(old->total.whole & ~new->total.whole);
+    case BIT_XOR:
+        total->whole ^= old->total.whole;
+        return true;
+    default:
+        total->whole -= old->total.whole;
+        return true;
+    }
+}
+
+bool sql_total_replace(struct sql_work *work, struct sql_total *total,
+                       const struct sql_function *function, struct base_bytes before,
+                       struct base_bytes after)
+{
+    if (base_bytes_eq(before, after))
+        return true;
+    struct part old = part_of(work, before), new = part_of(work, after);
+    bool alone = old.total.count == total->count;
+    if (alone) {
+        sql_total_destroy(work, total);
+        *total = (struct sql_total){ 0 };
+    }
+    if (new.total.count && !sql_failed(work))
+        merge_part(work, total, function->variant, &new);
+    return (alone || !old.total.count ||
+            retract_part(work, total, function->variant, &old, &new)) &&
+           !sql_failed(work);
 }
 
 const struct sql_function sql_aggregate_functions[] = {

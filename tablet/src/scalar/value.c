@@ -221,6 +221,23 @@ void sql_put_key(struct base_buf *key, struct sql_value value)
     }
 }
 
+struct sql_value sql_take_key(struct sql_work *work, struct base_bytes *key, enum sql_kind kind)
+{
+    struct sql_value value = { kind, .f = NAN };
+    struct base_buf text = { 0 };
+    uint8_t rank;
+    bool good = base_take_u8(key, &rank);
+    if (good && rank == RANK_ORDINARY)
+        good = sql_is_text(kind)    ? base_take_ordered(key, &text)
+               : sql_is_float(kind) ? base_take_ordered_double(key, &value.f)
+                                    : base_take_ordered_i64(key, &value.i);
+    if (!good)
+        sql_fail(work, BASE_DATA_LOSS, "A stored value is malformed");
+    if (sql_is_text(kind))
+        value = sql_text_of(work, kind, &text);
+    return good && rank != RANK_NULL ? value : SQL_NO_VALUE;
+}
+
 /* ---- text ---- */
 
 /* How many bytes follow the first one in UTF-8. -1: it is no character. */

@@ -137,8 +137,11 @@ struct sql_value sql_copy(struct sql_value value, void *memory);
 int sql_order(const void *a, const void *b);
 /* The operator "=": TRUE, FALSE or NULL. */
 struct sql_value sql_equal(struct sql_value a, struct sql_value b);
-/* Appends bytes that sort as the values do, and that are equal if GROUP BY takes them for equal. */
+/* Appends bytes that sort as the values do, and that are equal if GROUP BY takes them for equal.
+ * Materialized views store them. */
 void sql_put_key(struct base_buf *key, struct sql_value value);
+/* Takes a scalar of this kind from such bytes. */
+struct sql_value sql_take_key(struct sql_work *work, struct base_bytes *key, enum sql_kind kind);
 /* cast.c. The types must convert. */
 struct sql_value sql_cast(struct sql_work *work, struct sql_value value, const struct sql_type *to);
 

@@ -67,4 +67,5 @@ void tab_server_gauges(struct ch_env *env, void *self)
              "Capacity of the cache of in-memory families")
         ->value = (int64_t)shelf->limits.in_memory_bytes;
     merge_gauges(env, server);
+    tab_mview_gauges(server);
 }

@@ -71,6 +71,7 @@ void tab_server_add(struct tab_server *server, struct tab_tablet *tablet)
     server->tablet_count++;
     server->tablets_served->value = (int64_t)server->tablet_count;
     ch_cond_broadcast(&server->store.work);
+    tab_maintainer_start(server, tablet);
 }
 
 void tab_server_remove(struct tab_server *server, struct tab_tablet *tablet)
@@ -331,6 +332,7 @@ static struct base_status server_start(const struct ch_service_start *start, voi
     tab_register_data(server);
     tab_register_changes(server);
     tab_register_queries(server);
+    tab_register_mviews(server);
     ch_server_set_probe(server->rpc, tab_metadata_probe, server->store.metadata);
     ch_server_reserve(server->rpc, TAB_OWN_INSTANCE);
     tab_register_served_by(server, start->common->zone);

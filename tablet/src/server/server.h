@@ -48,8 +48,10 @@ struct tab_server {
     struct tab_schema *metadata_schema;
     struct tab_doubt doubt;
     struct tab_large_rows large_rows;
-    size_t queries, query_bytes; /* SQL queries that run, and their memory */
-    struct ch_gate gate;         /* upkeep */
+    size_t queries, query_bytes;        /* SQL queries that run, and their memory */
+    struct tab_maintainer *maintainers; /* of materialized views */
+    struct ch_sem view_turns;           /* for their batches */
+    struct ch_gate gate;                /* upkeep */
     struct ch_name_watch *master_watch;
     struct tab_forwarded *forwarded;
     bool serving, retiring, stopping; /* retiring: takes no tablets any more */
@@ -114,6 +116,12 @@ bool tab_route_again(struct tab_server *server, const struct base_status *status
 /* The options of a call that passes a request on. */
 struct ch_call_options tab_hop_options(struct tab_server *server, ch_time deadline);
 struct base_status tab_table_name_check(struct base_bytes name) BASE_MUST_CHECK;
+
+/* ---- materialized views (views/maintainer.h) ---- */
+void tab_register_mviews(struct tab_server *server);
+/* Starts a maintainer if this is the first tablet of a view's state, and none runs. */
+void tab_maintainer_start(struct tab_server *server, const struct tab_tablet *tablet);
+void tab_mview_gauges(const struct tab_server *server);
 
 /* ---- the end (retire.c) ---- */
 void tab_server_retire(void *self) CH_WAITS;

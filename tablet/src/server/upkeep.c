@@ -412,8 +412,10 @@ static void keeper(void *arg)
         limit_log(server);
         if (second % QUOTA_S == 0 && ch_quota_any(server->env))
             reclaim_quotas(server);
-        for (size_t i = 0; i < server->tablet_count; i++)
+        for (size_t i = 0; i < server->tablet_count; i++) {
             tab_tablet_watch_ingest(server->tablets[i]);
+            tab_maintainer_start(server, server->tablets[i]); /* there may have been no fiber */
+        }
         server->store.compactions.backlog = tab_pace_backlog(server->tablets, server->tablet_count);
         trim_log(server);
         tidy(server);

@@ -33,7 +33,7 @@ void sql_expand_view(struct sql_query *query, struct base_bytes text)
     struct sql_node *table = find_table(source->root, &depth);
     const char *id = sql_show(&query->work, source->table_id);
     if (table->count)
-        sql_wrong(source, table->at, "%s is a logical view, which takes no arguments", id);
+        sql_wrong(source, table->at, "%s is a view, which takes no arguments", id);
     if (sql_failed(&query->work))
         return;
     sql_parse(&view);

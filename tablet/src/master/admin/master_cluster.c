@@ -143,11 +143,12 @@ struct base_status tab_clusters_changed(struct tab_admin *admin, struct base_byt
     if (ch_cell_level(admin->master->env) < 4)
         return BASE_STATUS_OK;
     BASE_TRY(stored_clusters(admin, instance, &clusters, &count));
-    BASE_TRY(tab_master_tables(admin->master, tab_list_prefix(instance, "tables", admin->arena),
+    BASE_TRY(tab_master_tables(admin->master,
+                               base_arena_printf(admin->arena, "%.*s/", BASE_FMT(instance)),
                                admin->deadline, admin->arena, &tables, &table_count));
     for (size_t i = 0; count && i < table_count; i++) {
-        BASE_TRY(tab_master_change_table(admin->master, ch_bytes_of(tables[i]->name), name_cluster,
-                                         clusters[0], admin->deadline, admin->arena, &table));
+        BASE_TRY(tab_master_change_record(admin->master, ch_bytes_of(tables[i]->name), name_cluster,
+                                          clusters[0], admin->deadline, admin->arena, &table));
         if (table->version != tables[i]->version)
             BASE_TRY(tab_master_tell_servers(admin->master, table, admin->deadline));
     }

@@ -161,9 +161,22 @@ struct base_status tab_add_family(Strata__Tablet__V1__TableMeta *table, struct b
     return BASE_STATUS_OK;
 }
 
+/* Cells appear or vanish without a change, so the table's materialized views are filled again. */
+static void refill_views(Strata__Tablet__V1__TableMeta *table)
+{
+    table->inner_stream += table->inner_stream != 0;
+}
+
+static struct base_bytes rule_bytes(const Google__Bigtable__Admin__V2__ColumnFamily *family,
+                                    struct base_arena *arena)
+{
+    return family->gc_rule ? ch_proto_bytes(arena, &family->gc_rule->base) : BASE_BYTES_EMPTY;
+}
+
 static struct base_status update_family(
-    Strata__Tablet__V1__FamilyMeta *present,
-    const Google__Bigtable__Admin__V2__ModifyColumnFamiliesRequest__Modification *change)
+    Strata__Tablet__V1__TableMeta *table, Strata__Tablet__V1__FamilyMeta *present,
+    const Google__Bigtable__Admin__V2__ModifyColumnFamiliesRequest__Modification *change,
+    struct base_arena *arena)
 {
     BASE_TRY(check_family(ch_bytes_of(change->id), change->update));
     bool gc = !change->update_mask || change->update_mask->n_paths == 0, type = false;
@@ -182,6 +195,8 @@ static struct base_status update_family(
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'value_type' : an aggregate is set when its family "
                                 "is created, and cannot be changed");
+    if (gc && !base_bytes_eq(rule_bytes(present->family, arena), rule_bytes(change->update, arena)))
+        refill_views(table);
     if (gc)
         present->family->gc_rule = change->update->gc_rule;
     if (type)
@@ -202,7 +217,7 @@ struct base_status tab_modify_family(
         return tab_add_family(table, name, change->create, arena);
     case GOOGLE__BIGTABLE__ADMIN__V2__MODIFY_COLUMN_FAMILIES_REQUEST__MODIFICATION__MOD_UPDATE:
         if (present)
-            return update_family(present, change);
+            return update_family(table, present, change, arena);
         break;
     case GOOGLE__BIGTABLE__ADMIN__V2__MODIFY_COLUMN_FAMILIES_REQUEST__MODIFICATION__MOD_DROP:
         if (!change->drop)
@@ -212,6 +227,7 @@ struct base_status tab_modify_family(
             memmove(&table->families[at], &table->families[at + 1],
                     (table->n_families - at - 1) * sizeof(*table->families));
             table->n_families--;
+            refill_views(table);
             return BASE_STATUS_OK;
         }
         break;

@@ -4,6 +4,7 @@
 #include "master/backup/backup.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "master_resource.h"
+#include "master/views/views.h"
 
 enum { INSTANCE_ID_MAX = 33, LABELS_MAX = 64, LABEL_BYTES_MAX = 128 };
 
@@ -182,7 +183,7 @@ static CH_WAITS struct base_status partial_update_instance(struct tab_admin *adm
 
 /* ---- DeleteInstance ---- */
 
-/* Deletes all tables, or none if one is protected or the instance has backups. */
+/* Deletes all tables and their materialized views, or none if one is protected or the instance has backups. */
 static CH_WAITS struct base_status delete_tables(struct tab_admin *admin, struct base_bytes name)
 {
     Strata__Tablet__V1__TableMeta **tables;
@@ -194,6 +195,8 @@ static CH_WAITS struct base_status delete_tables(struct tab_admin *admin, struct
         status = tab_check_unprotected(tables[i]);
     if (!base_failed(status))
         status = tab_backups_make_way(admin, name);
+    if (!base_failed(status))
+        status = tab_mviews_delete(admin, name, false);
     for (size_t i = 0; i < count && !base_failed(status); i++)
         status = tab_delete_table(admin, tables[i]);
     return status;
@@ -208,6 +211,7 @@ static CH_WAITS struct base_status delete_instance(struct tab_admin *admin, cons
     *reply = CH_MESSAGE(admin->arena, Google__Protobuf__Empty, google__protobuf__empty);
     BASE_TRY(tab_resource_get(admin, &tab_instances, name, &record));
     BASE_TRY(tab_logical_views_delete(admin, name, true));
+    BASE_TRY(tab_mviews_delete(admin, name, true));
     BASE_TRY(delete_tables(admin, name));
     BASE_TRY(tab_logical_views_delete(admin, name, false));
     tab_backup_worker_wake(admin->master);
@@ -243,6 +247,7 @@ void tab_register_instance_admin(struct tab_master *master)
     tab_register_clusters(master);
     tab_register_views(master);
     tab_register_logical_views(master);
+    tab_register_mview_admin(master);
     tab_register_profiles(master);
     tab_register_policies(master);
     tab_register_operations(master);

@@ -40,20 +40,6 @@ static CH_WAITS struct base_status check_query(struct tab_admin *admin, const lo
     return base_status_wrap(own, "Error in field 'query' ");
 }
 
-static CH_WAITS struct base_status check_no_table(struct tab_admin *admin, struct base_bytes parent,
-                                                  struct base_bytes id)
-{
-    const char *name =
-        base_arena_printf(admin->arena, "%.*s/tables/%.*s", BASE_FMT(parent), BASE_FMT(id));
-    Strata__Tablet__V1__TableMeta *table;
-    struct base_status status = tab_admin_table(admin, base_bytes_str(name), &table);
-    if (base_failed(status))
-        return base_status_unless(status, BASE_NOT_FOUND);
-    return base_status_make(BASE_FAILED_PRECONDITION,
-                            "The instance has a table named %.*s. Give the logical view another ID",
-                            BASE_FMT(id));
-}
-
 static struct base_status check_etag(const logical_view *view, ProtobufCBinaryData etag)
 {
     if (etag.len == 0 || base_bytes_eq(ch_bytes_of(etag), ch_bytes_of(view->etag)))
@@ -98,7 +84,7 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
     logical_view view = *request->logical_view;
     view.name = ch_data_str(base_arena_printf(admin->arena, "%.*s" TAB_LOGICAL_VIEWS_PART "%.*s",
                                               BASE_FMT(parent), BASE_FMT(id)));
-    BASE_TRY(check_no_table(admin, parent, id));
+    BASE_TRY(tab_master_check_id(admin->master, ch_bytes_of(view.name), admin->deadline));
     BASE_TRY(check_query(admin, &view));
     TAB_SET_ETAG(&view, admin->arena);
     BASE_TRY(tab_resource_create(admin, &tab_logical_views, ch_bytes_of(view.name), &view));

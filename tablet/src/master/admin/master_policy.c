@@ -5,6 +5,7 @@
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "master_resource.h"
 #include "metadata/subset.h"
+#include "master/views/views.h"
 
 typedef Google__Iam__V1__Policy policy;
 
@@ -23,6 +24,8 @@ static CH_WAITS struct base_status check_resource(struct tab_admin *admin, struc
         return tab_get_view(admin, &view, &found);
     if (tab_name_has(name, TAB_INSTANCE_PARTS, TAB_LOGICAL_VIEWS_PART))
         return tab_resource_get(admin, &tab_logical_views, name, &instance);
+    if (tab_table_role(name) != TAB_PLAIN_TABLE)
+        return tab_mview_get(admin, name, &table);
     if (name.len > tab_name_head(name, TAB_CLUSTER_PARTS).len)
         return tab_resource_get(admin, &tab_backups, name, &instance);
     return tab_name_has(name, TAB_INSTANCE_PARTS, "/tables/")

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "master/backup/backup.h"
+#include "master/views/views.h"
 #include "chassis/proto.h"
 #include "google/longrunning/operations.strata.h"
 #include "master_quota.h"
@@ -87,6 +88,7 @@ struct base_status tab_resource_page(struct tab_admin *admin, const struct tab_r
 struct base_status tab_admin_table(struct tab_admin *admin, struct base_bytes name,
                                    Strata__Tablet__V1__TableMeta **table)
 {
+    BASE_TRY(tab_check_plain_table(name));
     return tab_meta_get_table(admin->master->metadata, name, admin->deadline, admin->arena, table,
                               NULL);
 }
@@ -212,10 +214,9 @@ static CH_WAITS struct base_status get_operation(struct tab_admin *admin, const 
     BASE_TRY(tab_backup_get_operation(admin, ch_bytes_of(request->name), reply));
     if (*reply)
         return BASE_STATUS_OK;
-    struct base_status status =
-        tab_resource_get(admin, &tab_operations, ch_bytes_of(request->name), &record);
+    BASE_TRY(tab_resource_get(admin, &tab_operations, ch_bytes_of(request->name), &record));
     *reply = record.message;
-    return status;
+    return tab_mview_show_operation(admin, *reply);
 }
 
 void tab_register_operations(struct tab_master *master)

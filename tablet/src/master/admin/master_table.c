@@ -7,6 +7,7 @@
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "master_quota.h"
 #include "master_resource.h"
+#include "metadata/materialized.h"
 #include "metadata/times.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -196,7 +197,8 @@ static CH_WAITS struct base_status list_tables(struct tab_admin *admin, const vo
                    google__bigtable__admin__v2__list_tables_response);
     response->tables = BASE_NEW_ARRAY(admin->arena, Google__Bigtable__Admin__V2__Table *, count);
     for (size_t i = 0; i < count; i++) {
-        if (base_bytes_cmp(ch_bytes_of(tables[i]->name), ch_bytes_of(request->page_token)) <= 0)
+        if (base_bytes_cmp(ch_bytes_of(tables[i]->name), ch_bytes_of(request->page_token)) <= 0 ||
+            tab_table_role(ch_bytes_of(tables[i]->name)) != TAB_PLAIN_TABLE)
             continue;
         if (request->page_size && response->n_tables == (size_t)request->page_size) {
             response->next_page_token = response->tables[response->n_tables - 1]->name;
@@ -252,8 +254,8 @@ struct base_status tab_delete_table(struct tab_admin *admin, table_meta *known)
     table_meta *table;
     struct tab_mark mark;
     BASE_TRY(tab_marks_of(tab_admin_marking(admin), &known, 1, &mark));
-    BASE_TRY(tab_master_change_table(master, name, mark_deleted, known, admin->deadline,
-                                     admin->arena, &table));
+    BASE_TRY(tab_master_change_record(master, name, mark_deleted, known, admin->deadline,
+                                      admin->arena, &table));
     if (*mark.text) /* older commands would take it for the mark of the next table */
         base_status_drop(tab_mark_write(tab_admin_marking(admin), name, NULL, mark.version));
     base_status_drop(tab_master_tell_servers(master, table, admin->deadline));

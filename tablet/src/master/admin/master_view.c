@@ -1,6 +1,5 @@
 /* master_view.c: the admin methods of authorized views (metadata/subset.h). When a change is
  * answered, every live tabletserver knows it. */
-#include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "master_resource.h"
 #include "metadata/subset.h"
@@ -240,12 +239,6 @@ static CH_WAITS struct base_status delete_view(struct tab_admin *admin, const vo
     return tab_policy_forget(admin, ch_bytes_of(request->name));
 }
 
-static struct base_status refuse(void *self, struct ch_call *call, const void *request,
-                                 void **reply)
-{
-    return base_status_make(BASE_UNIMPLEMENTED, "materialized views are not supported");
-}
-
 void tab_register_views(struct tab_master *master)
 {
 #define METHOD(NAME) GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__##NAME
@@ -257,11 +250,6 @@ void tab_register_views(struct tab_master *master)
         { METHOD(DELETE_AUTHORIZED_VIEW), delete_view, true },
     };
 #undef METHOD
-    const struct ch_service *others =
-        &google__bigtable__admin__v2__bigtable_instance_admin__service;
     tab_admin_handle(master, &google__bigtable__admin__v2__bigtable_table_admin__service, methods,
                      sizeof(methods) / sizeof(methods[0]));
-    for (size_t i = 0; i < others->method_count; i++)
-        if (strstr(others->methods[i].name, "MaterializedView"))
-            ch_server_handle(master->rpc, &others->methods[i], refuse, NULL);
 }

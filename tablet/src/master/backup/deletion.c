@@ -8,6 +8,7 @@
 #include "chassis/event.h"
 #include "chassis/fault.h"
 #include "chassis/version.h"
+#include "master/views/views.h"
 #include "tablet/tablet.h"
 
 enum { REOPEN_TIMEOUT_S = 5, READ_TIMEOUT_S = 2 };
@@ -199,6 +200,7 @@ struct base_status tab_deletion_run(struct tab_admin *admin, struct base_bytes n
     size_t count;
     BASE_TRY(tab_admin_table(admin, name, &table));
     BASE_TRY(tab_check_unprotected(table));
+    BASE_TRY(tab_check_no_mviews(admin, name));
     BASE_TRY(tab_backups_make_way(admin, name));
     keep = keep && master->config->keep_deleted_tables && ch_cell_level(master->env) >= 4;
     if (keep && tab_disks_are_full(admin)) {

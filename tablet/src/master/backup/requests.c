@@ -287,6 +287,7 @@ struct base_status tab_backup_restore(struct tab_admin *admin, const tab_backup 
     table->restore->source = backup->directory;
     table->restore->tablets = backup->tablets;
     table->stream = NULL;
+    table->inner_stream = 0;
     table->closed = false;
     BASE_TRY(tab_set_cluster(admin, table));
     tab_backup_worker_wake(admin->master);

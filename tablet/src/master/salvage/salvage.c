@@ -4,6 +4,7 @@
 
 #include "chassis/event.h"
 #include "chassis/startup.h"
+#include "master/views/views.h"
 #include "salvage_int.h"
 #include "tablet/damage.h"
 
@@ -288,6 +289,8 @@ static CH_WAITS struct base_status spread_damage(struct tab_salvage *s, struct b
         spread |= strcmp(list[i].table, TAB_DAMAGE_METADATA) == 0;
     for (size_t i = 0; spread && i < master->tables.count; i++) {
         s->table = master->tables.all[i];
+        if (s->table->materialized) /* it is empty now */
+            continue;
         BASE_TRY(
             tab__salvage_damage(s, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY,
                                 "METADATA is damaged, so the records of its tablets may be old"));
@@ -302,6 +305,8 @@ static CH_WAITS struct base_status salvage_tables(struct tab_salvage *s, struct 
     uint64_t version;
     BASE_TRY(tab_tables_read(master, tab__salvage_deadline(s), &master->tables));
     BASE_TRY(jump_table_numbers(s, arena));
+    BASE_TRY(tab_mviews_empty(master));
+    BASE_TRY(tab_tables_read(master, tab__salvage_deadline(s), &master->tables));
     BASE_TRY(tab__salvage_backups(s, arena));
     for (size_t i = 0; i < master->tables.count; i++) {
         const Strata__Tablet__V1__TableMeta *table = s->table = master->tables.all[i];

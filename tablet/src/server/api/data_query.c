@@ -240,20 +240,9 @@ static CH_WAITS struct base_status feed(struct execution *run, struct ch_client_
 
 static CH_WAITS struct base_status read_table(struct execution *run)
 {
-    const struct ch_metadata parts = { TAB_ROW_PARTS_KEY, BASE_BYTES_LIT("1") };
-    struct ch_call_options options = { .deadline = ch_call_deadline(run->call),
-                                       .no_retry = true,
-                                       .forwards = true,
-                                       .metadata = &parts,
-                                       .metadata_count = 1 };
-    struct tab_store *store = &run->server->store;
     struct ch_client_stream *stream;
-    if (!*store->address)
-        return base_status_make(BASE_UNAVAILABLE, "The server is starting");
-    BASE_TRY(ch_client_open(
-        tab_metadata_peer(store->metadata, store->address),
-        &google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__READ_ROWS],
-        &options, &stream));
+    struct ch_call_options options = { .deadline = ch_call_deadline(run->call) };
+    BASE_TRY(tab_read_open(run->server, &options, &stream));
     tab_chunk_reader_init(&run->reader, sql_reads(run->query)->reversed);
     struct base_status status = feed(run, stream);
     ch_stream_free(stream);

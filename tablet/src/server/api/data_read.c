@@ -34,7 +34,6 @@ struct read {
     struct ch_call *call;
     const Google__Bigtable__V2__ReadRowsRequest *request;
     Strata__Tablet__V1__ReadRowReply *reply; /* NULL: the call is a stream */
-    struct base_bytes table;
     struct tab_schema *schema;
     const tab_subset *subset; /* the filter sees nothing else */
     struct tab_filter *filter;
@@ -403,7 +402,8 @@ static CH_WAITS struct base_status read_piece(struct read *read)
 static CH_WAITS struct base_status look_again(struct read *read)
 {
     struct tab_schema *schema;
-    BASE_TRY(tab_server_schema(read->server, read->table, true, read->deadline, &schema));
+    BASE_TRY(tab_server_schema(read->server, base_bytes_str(read->schema->name), true,
+                               read->deadline, &schema));
     if (schema->table != read->schema->table) {
         tab_schema_unref(schema);
         return base_status_make(BASE_NOT_FOUND, "Table not found: %s (made anew while it was read)",
@@ -479,15 +479,6 @@ static CH_WAITS struct base_status send_stats(struct read *read)
     return ch_call_send(read->call, &message);
 }
 
-struct base_status tab_read_target(ProtobufCBinaryData table_name, ProtobufCBinaryData view_name,
-                                   ProtobufCBinaryData materialized, struct base_bytes *table)
-{
-    BASE_TRY(tab_target_table(table_name, view_name, table));
-    if (materialized.len)
-        return base_status_make(BASE_UNIMPLEMENTED, "materialized views are not supported");
-    return tab_table_name_check(*table);
-}
-
 static struct base_status prepare(struct read *read)
 {
     const Google__Bigtable__V2__ReadRowsRequest *request = read->request;
@@ -501,8 +492,6 @@ static struct base_status prepare(struct read *read)
                                 spans, CLIENT_SPANS_MAX);
     read->left = request->rows_limit ? request->rows_limit : -1;
     read->reversed = request->reversed;
-    BASE_TRY(tab_read_target(request->table_name, request->authorized_view_name,
-                             request->materialized_view_name, &read->table));
     return tab_rowset_spans(request->rows, ch_call_arena(read->call), &read->spans,
                             &read->span_count);
 }
@@ -521,7 +510,9 @@ static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_ca
                          .hop = reply || tab_call_is_hop(call) };
     BASE_TRY(tab_may_read(call));
     BASE_TRY(prepare(&read));
-    BASE_TRY(tab_server_schema(server, read.table, false, read.deadline, &read.schema));
+    struct tab_read_names names = { request->table_name, request->authorized_view_name,
+                                    request->materialized_view_name };
+    BASE_TRY(tab_read_schema(server, call, names, false, &read.schema));
     struct base_status status =
         tab_subset_find(read.schema, read.request->authorized_view_name, &read.subset);
     if (!base_failed(status))

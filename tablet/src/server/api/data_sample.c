@@ -76,6 +76,7 @@ static CH_WAITS struct base_status some_row(struct tab_server *server, const str
     struct tab_client *client = tab_client_new(server->env, &options);
     struct seen seen = { .arena = arena };
     request.table_name = wanted->request->table_name;
+    request.materialized_view_name = wanted->request->materialized_view_name;
     request.rows = tab_rowset_make(wanted->spans, wanted->span_count, arena);
     request.rows_limit = ROWS_SEEN_MAX;
     request.filter = &filter;
@@ -141,10 +142,9 @@ CH_WAITS struct base_status tab_on_sample_row_keys(void *self, struct ch_call *c
         return base_status_make(BASE_INVALID_ARGUMENT, "SampleRowKeys: no request");
     struct wanted wanted = { request };
     struct tab_schema *schema;
-    struct base_bytes table;
-    BASE_TRY(tab_read_target(request->table_name, request->authorized_view_name,
-                             request->materialized_view_name, &table));
-    BASE_TRY(tab_server_schema(server, table, true, tab_call_deadline(server, call), &schema));
+    struct tab_read_names names = { request->table_name, request->authorized_view_name,
+                                    request->materialized_view_name };
+    BASE_TRY(tab_read_schema(server, call, names, true, &schema));
     struct base_status status = find_wanted(schema, ch_call_arena(call), &wanted);
     if (!base_failed(status))
         status = sample(server, call, schema, &wanted);

@@ -3,30 +3,74 @@
 
 #include <sys/param.h>
 
+#include "chassis/sim.h"
 #include "client/rowset.h"
+
+bool tab_change_uncovers(const struct tab_schema *schema, struct base_bytes change)
+{
+    struct base_bytes encoded, value;
+    struct tab_key key;
+    if (tab_change_is_note(change))
+        return change.data[1];
+    while (tab_edit_next(&change, &encoded, &value)) {
+        /* A deletion that begins at the time 0 leaves no older version. */
+        if (value.len != 16 || !tab_key_parse(encoded, &key) || key.kind != TAB_COLUMN_DELETE ||
+            base_get_le64(value.data) == 0)
+            continue;
+        const struct tab_family *family = tab_schema_family(schema, key.family);
+        if (family &&
+            tab_gc_lifetime_us(&family->gc, 0) != tab_gc_lifetime_us(&family->gc, UINT64_MAX))
+            return true;
+    }
+    return false;
+}
+
+static void put_change(struct tab_edit *edit, int64_t time_us, struct base_bytes row,
+                       struct base_bytes note)
+{
+    base_buf_clear(&edit->key);
+    tab_change_put_prefix(&edit->key, time_us, row);
+    base_buf_put_be64(&edit->key, 0); /* room for its number */
+    tab_edit_put(edit, base_buf_bytes(&edit->key), note);
+}
 
 void tab_changes_stamp(struct tab_tablet *tablet, struct tab_edit *edit)
 {
     const Strata__Tablet__V1__StreamMeta *stream = tablet->schema->stream;
-    struct base_bytes rest = base_buf_bytes(&edit->bytes), first, value, row = BASE_BYTES_EMPTY;
-    struct base_buf key = { 0 }, scratch = { 0 };
+    struct base_buf scratch = { 0 };
     int64_t now_us = MAX(ch_wall_us(tablet->store->env), stream ? stream->kept_from_us : 0);
-    tablet->stamped_us = MAX(now_us, MAX(tablet->stamped_us, tablet->changes_us) + 1);
-    if (tab_edit_next(&rest, &first, &value))
-        row = tab_key_plain(tab_key_row(first), true, &scratch);
-    tab_change_put_prefix(&key, tablet->stamped_us, row);
-    base_buf_put_be64(&key, 0); /* room for its number */
-    tab_edit_put(edit, base_buf_bytes(&key), BASE_BYTES_EMPTY);
-    base_buf_free(&key);
+    size_t at = 0, end = edit->bytes.len;
+    do {
+        struct base_bytes rest =
+                              end ? base_bytes(edit->bytes.data + at, end - at) : BASE_BYTES_EMPTY,
+                          row;
+        struct base_bytes entries = tab_edit_next_row(&rest, &scratch, &row);
+        uint8_t note[] = { 0, !stream && tab_change_uncovers(tablet->schema, entries) };
+        at += entries.len;
+        tablet->stamped_us = MAX(now_us, MAX(tablet->stamped_us, tablet->changes_us) + 1);
+        put_change(edit, tablet->stamped_us, row,
+                   base_bytes(note, stream || !end ? 0 : sizeof(note)));
+    } while (at < end);
     base_buf_free(&scratch);
 }
 
-void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct base_bytes entries)
+struct base_status tab_changes_fence(struct tab_tablet *tablet, struct tab_write *write)
+{
+    if (write->batch - write->opens_batch < MAX(tablet->stamped_us, tablet->changes_us)) {
+        ch_sim_probe(tablet->store->env, "view batch fenced off");
+        return base_status_make(BASE_ABORTED, "another maintainer has written to the view");
+    }
+    tablet->stamped_us = write->batch;
+    put_change(&write->edit, write->batch, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
+    return BASE_STATUS_OK;
+}
+
+void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct base_bytes value)
 {
     struct tab_key change;
     BASE_ASSERT(tab_change_parse(key, &change));
-    if (entries.len)
-        tab_memtable_put(tablet->view->memtables[0], key, entries);
+    if (!base_bytes_eq(change.row, TAB_CHANGES_END)) /* which is the empty row of a mark */
+        tab_memtable_put(tablet->view->memtables[0], key, value);
     tablet->changes_us = MAX(tablet->changes_us, change.timestamp_us);
     ch_cond_broadcast(&tablet->changed);
 }

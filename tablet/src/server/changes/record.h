@@ -10,11 +10,17 @@
 
 #include "server/store/tablet.h"
 
-/* Adds the key of a change to an edit that enters the log now. An empty edit becomes a mark, which
- * only moves the time. */
+/* Adds a change for each row to an edit that enters the log now. An empty edit becomes a mark,
+ * which only moves the time. */
 void tab_changes_stamp(struct tab_tablet *tablet, struct tab_edit *edit);
-/* `entries` are those before `key` in its log record. So the log holds them only once. */
-void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct base_bytes entries);
+/* The tables of a materialized view record no changes, and use the numbers of their batches as
+ * times. So invariant 3 fences off old batches. ABORTED: this write belongs to one. */
+struct base_status tab_changes_fence(struct tab_tablet *tablet,
+                                     struct tab_write *write) BASE_MUST_CHECK;
+/* `value` is a note, or the entries before `key` in its log record, which holds them only once. */
+void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct base_bytes value);
+/* Whether a change deletes versions, and so may show older ones that a rule has made garbage. */
+bool tab_change_uncovers(const struct tab_schema *schema, struct base_bytes change);
 /* Moves `changes_us` to the present. OUT_OF_RANGE: the tablet is gone. */
 struct base_status tab_changes_mark(struct tab_tablet *tablet,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;

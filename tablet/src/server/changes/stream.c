@@ -237,7 +237,7 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
     while (!stale && !base_failed(status) && (at = tab_merge_at(merge)) &&
            tab_change_parse(at->key, &key) && key.timestamp_us <= until_us) {
         point = (struct tab_point){ key.timestamp_us, tab_key_plain(key.row, true, &scratch) };
-        if (tab_position_wants(&reader->position, point)) {
+        if (tab_position_wants(&reader->position, point) && !tab_change_is_note(at->value)) {
             status = send_change(reader, point, at->value);
             stale = tablet->view != loan.view || tablet->state != TAB_SERVING ||
                     tab_claim_is_over(&reader->claim);

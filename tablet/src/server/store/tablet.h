@@ -226,7 +226,9 @@ struct base_status tab_wait_all(struct tab_wait *wait, ch_time deadline) CH_WAIT
 struct tab_write {
     struct tab_op op;
     struct tab_edit edit; /* the caller fills it */
-    uint32_t rows;        /* the caller counts them if there are several; all else is private */
+    int64_t batch;        /* of a materialized view, as in a WriteBatchRequest; 0: none */
+    bool opens_batch;
+    uint32_t rows; /* the caller counts them if there are several; all else is private */
     struct tab_tablet *tablet;
     struct tab_rowlock *lock;
     bool alone, several;

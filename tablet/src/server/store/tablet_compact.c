@@ -61,7 +61,7 @@ void tab_tablet_watch_ingest(struct tab_tablet *tablet)
 {
     struct tab_store *store = tablet->store;
     /* Readers of a change stream need few files too, but are not counted. */
-    if (tablet->table == TAB_TABLE_METADATA || tablet->schema->stream) {
+    if (tablet->table == TAB_TABLE_METADATA || tab_schema_records_changes(tablet->schema)) {
         tablet->ingest = (struct tab_ingest){ 0 };
         return;
     }

@@ -109,7 +109,7 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
         struct base_bytes rest = body, key, value;
         for (size_t at = 0; tab_edit_next(&rest, &key, &value); at = body.len - rest.len) {
             if (tab_key_is_change(key))
-                tab_changes_apply(tablet, key, base_bytes(body.data, at));
+                tab_changes_apply(tablet, key, value.len ? value : base_bytes(body.data, at));
             else
                 tab_memtable_put(memtable, key, value);
             if (tablet->schema->versioned)
@@ -290,12 +290,16 @@ static CH_WAITS struct base_status queue_record(struct tab_write *write, struct 
     BASE_TRY(tab_room_take(&tablet->share, edit->bytes.len, deadline));
     write->room = edit->bytes.len;
     BASE_TRY(check_serving(tablet));
-    /* A change is a whole record, and has one row. The caller tries again, as after a move. */
-    if (write->several && tablet->schema->stream)
+    /* A client's change is a whole record with one row, and no change stands for a range. The
+     * caller tries again, as after a move. */
+    if ((write->several && tablet->schema->stream) ||
+        (record->kind == TAB_RECORD_RANGE && tab_schema_records_changes(tablet->schema)))
         return base_status_make(BASE_OUT_OF_RANGE, "the table's change stream is being enabled");
     record->seq = tablet->next_seq;
     if (record->kind == TAB_RECORD_ENTRIES) {
-        if (tablet->schema->stream || edit->count == 0)
+        if (write->batch)
+            BASE_TRY(tab_changes_fence(tablet, write));
+        else if (tab_schema_records_changes(tablet->schema) || edit->count == 0)
             tab_changes_stamp(tablet, edit);
         tab_edit_number(edit, record->seq);
     }
@@ -365,7 +369,7 @@ static CH_WAITS struct base_status pause_with_room(struct tab_tablet *tablet, ch
 struct base_status tab_tablet_drop_range(struct tab_tablet *tablet, struct base_bytes start,
                                          struct base_bytes end, ch_time deadline)
 {
-    if (tablet->schema->stream)
+    if (tab_schema_records_changes(tablet->schema))
         return tab_changes_drop_rows(tablet, start, end, deadline);
     /* No operation may be between reading a row and writing it. */
     BASE_TRY(pause_with_room(tablet, deadline));

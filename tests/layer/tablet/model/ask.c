@@ -9,6 +9,7 @@
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "strata/tablet/v1/tablet.strata.h"
+#include "strata/tablet/v1/views.strata.h"
 
 enum { REPLIES_MAX = 100, PATIENCE_S = 60 };
 
@@ -27,6 +28,7 @@ static const struct ch_method *method_named(const char *name)
         &google__bigtable__admin__v2__bigtable_table_admin__service,
         &google__bigtable__admin__v2__bigtable_instance_admin__service,
         &strata__tablet__v1__tabletserver__service,
+        &strata__tablet__v1__views__service,
         NULL
     };
     for (size_t s = 0;; s++) {

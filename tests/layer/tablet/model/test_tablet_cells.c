@@ -101,8 +101,6 @@ static CH_WAITS void manage_views(void)
     expect("GetIamPolicy", "{'resource':'" VIEW "'}", BASE_OK, "{'etag':*'}");
     ok("DeleteTable", "{'name':'" CELL_TABLE "'}");
     expect("GetAuthorizedView", "{'name':'" VIEW "'}", BASE_NOT_FOUND, "*");
-    expect("ListMaterializedViews", "{}", BASE_UNIMPLEMENTED, "*materialized views*");
-    expect("ReadRows", "{'materializedViewName':'m'}", BASE_UNIMPLEMENTED, "*materialized views*");
 }
 
 Test(tablet_cells, views_are_made_listed_changed_protected_and_deleted)

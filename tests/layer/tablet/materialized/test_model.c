@@ -1,0 +1,300 @@
+/* After random changes and faults, each materialized view must show what its query returns from the
+ * table. And once the table is empty, nothing may be left in the view's state. */
+#include <inttypes.h>
+
+#include "seeds.h"
+#include "swarm.h"
+#include "views.h"
+
+enum { SEEDS = 120, ROUNDS = 4, WRITES = 25, KEYS = 24, VIEWS_AT_ONCE = 3 };
+
+#define ONE_OF(...)    \
+    ((const char *[]){ \
+        __VA_ARGS__ }[roll(sizeof((const char *[]){ __VA_ARGS__ }) / sizeof(char *))])
+#define NUMBER(cell) "SAFE_CAST(CAST(" cell " AS STRING) AS INT64)"
+#define X NUMBER("f['x']")
+#define Y NUMBER("g['y']")
+#define HISTORY " FROM UNPACK((SELECT _key, f, g FROM t(with_history => TRUE))) "
+
+static const struct view {
+    const char *query;
+    const char *read;              /* of the view or of the query in parentheses */
+    const char *instead, *failing; /* if the query can fail: one that does not, and a count */
+} views[] = {
+    { "SELECT f['x'] AS x, _key, g, n FROM t ORDER BY x, _key" },
+    { "SELECT " Y " AS y, " X
+      " / 4 AS x, _key AS id FROM t WHERE f['y'] > '1' AND _key >= '0004' ORDER BY y, x, id" },
+    { "SELECT _key, g['x'] IS NULL AS lacks FROM t ORDER BY _key" },
+    { "SELECT e.value AS v, _key, e.key AS q FROM t, UNNEST(MAP_ENTRIES(f)) AS e ORDER BY v, _key, "
+      "q" },
+    { "SELECT f['x'] AS x, _key, _timestamp, g" HISTORY "ORDER BY x, _key, _timestamp",
+      "SELECT * FROM %s ORDER BY 1, 2, 3" },
+    { "SELECT '*' AS _key, COUNT(*) AS c FROM t GROUP BY _key" },
+    { "SELECT f['y'] AS k, COUNT(g['x']) AS c, SUM(" X ") AS s, AVG(" Y
+      ") AS a, SUM(n['x']) AS m, BIT_XOR(" X ") AS b FROM t GROUP BY k HAVING COUNT(*) != 2" },
+    { "SELECT " X " > 1 AS k, MIN(g['x']) AS low, MAX(" X ") AS high, LOGICAL_AND(" Y
+      " > 0) AS every, ANY_VALUE(" X " > 1) AS same FROM t GROUP BY k" },
+    { "SELECT SUBSTR(_key, 3, 1) AS k, BIT_AND(" X ") AS a, BIT_OR(" Y ") AS o" HISTORY
+      "GROUP BY k" },
+    { "SELECT SUBSTR(_key, 3, 1) AS k, HLL_COUNT.INIT(f['x']) AS h" HISTORY "GROUP BY k",
+      "SELECT k, HLL_COUNT.EXTRACT(h) FROM %s" },
+    { "SELECT f['y'] AS k, TIMESTAMP_TRUNC(_timestamp, HOUR) AS _timestamp, COUNT(*) AS c, SUM(" X
+      " / 4) AS s, MAX(g['x']) AS m" HISTORY "GROUP BY 1, 2",
+      "SELECT * FROM %s ORDER BY 1, 2" },
+    { "SELECT DIV(6, " X ") AS k, COUNT(*) AS c FROM t GROUP BY k", NULL,
+      "SELECT DIV(6, " X ") AS k, COUNT(*) FROM t WHERE " X " IS DISTINCT FROM 0 GROUP BY k",
+      "SELECT COUNTIF(" X " = 0) FROM t" },
+    { "SELECT f['x'] AS k, DIV(6, COUNT(*) - 2) AS d FROM t GROUP BY k", NULL,
+      "SELECT f['x'] AS k, DIV(6, COUNT(*) - 2) FROM t GROUP BY k HAVING COUNT(*) != 2",
+      "SELECT COUNTIF(c = 2) FROM (SELECT COUNT(*) AS c FROM t GROUP BY f['x'])" },
+};
+
+static struct {
+    const struct view *views[VIEWS_AT_ONCE];
+    int64_t now_us; /* half an hour before the clocks, so that no cell expires by a clock's skew */
+    bool uncovers, writing;
+} world;
+
+static int roll(size_t below)
+{
+    return (int)ch_random_below(env, below);
+}
+
+/* Its outcome does not matter, because the table itself is the model. */
+static CH_WAITS void attempt(const char *method, const char *json)
+{
+    if (try_call(method, json).code == BASE_OK)
+        ch_sim_probe(env, method);
+}
+
+/* Repeats a call until it has taken effect. */
+static CH_WAITS void ensure(const char *method, const char *json, enum base_code done)
+{
+    for (int tries = 0;; tries++, revive()) {
+        struct answer answer = try_call(method, json);
+        if (answer.code == BASE_OK || answer.code == done)
+            return;
+        cr_assert(tries < 100, "%s %s: %s", method, json, answer.error);
+        pass_time(500 * CH_MS);
+    }
+}
+
+/* ---- changes ---- */
+
+static const char *some_mutation(void)
+{
+    const char *column = ONE_OF("f:x", "f:x", "f:y", "g:x", "g:y");
+    int64_t time_us = world.now_us - roll(3) * TAB_HOUR_US + roll(2) * 1000;
+    switch (roll(16)) {
+    case 0:
+        return "{'deleteFromRow':{}},";
+    case 1:
+        return TEXT("{'deleteFromFamily':{'familyName':'%c'}},", column[0]);
+    case 2:
+    case 3:
+        return TEXT("{'deleteFromColumn':{'familyName':'%c','columnQualifier':<%s>,'timeRange':{'%"
+                    "sTimestampMicros':'%" PRId64 "'}}},",
+                    column[0], column + 2, world.uncovers ? "start" : "end", time_us);
+    case 4:
+        return TEXT("{'addToCell':{'familyName':'n','columnQualifier':{'rawValue':<x>},'timestamp':"
+                    "{'rawTimestampMicros':0},'input':{'intValue':%d}}},",
+                    roll(9) - 4);
+    default:
+        return set_cell(column, time_us, ONE_OF("", "0", "1", "2", "3", "6", "-5"));
+    }
+}
+
+static const char *some_rule(void)
+{
+    return ONE_OF("{}", "{'maxNumVersions':1}", "{'maxNumVersions':2}", "{'maxAge':'7200s'}",
+                  "{'union':{'rules':[{'maxNumVersions':2},{'maxAge':'10800s'}]}}",
+                  "{'intersection':{'rules':[{'maxNumVersions':1},{'maxAge':'7200s'}]}}");
+}
+
+static CH_WAITS void replace_view(int i)
+{
+    ensure("DeleteMaterializedView", TEXT("{'name':'" VIEWS "v%d'}", i), BASE_NOT_FOUND);
+    world.views[i] = &views[roll(sizeof(views) / sizeof(views[0]))];
+    ensure("CreateMaterializedView", view_request(TEXT("v%d", i), world.views[i]->query),
+           BASE_ALREADY_EXISTS);
+}
+
+static CH_WAITS void change_table(void)
+{
+    const char *family = ONE_OF("f", "g");
+    int what = roll(10), hours = roll(3) ? 1 : 8;
+    if (what < 2) {
+        attempt("DropRowRange", TEXT("{'name':'" CELL_TABLE "','rowKeyPrefix':<%.*s>}", 2 + roll(3),
+                                     key_of(roll(KEYS))));
+    } else if (what < 6) {
+        world.now_us += hours * TAB_HOUR_US;
+        jump_clocks(hours * TAB_HOUR_US);
+    } else if (what == 6) {
+        attempt("ModifyColumnFamilies",
+                family_request(family, TEXT("'update':{'gcRule':%s}", some_rule())));
+    } else if (what == 7) {
+        ensure("ModifyColumnFamilies", family_request(family, "'drop':true"), BASE_NOT_FOUND);
+        pass_time(roll(1000) * CH_MS);
+        ensure("ModifyColumnFamilies",
+               family_request(family, TEXT("'create':{'gcRule':%s}", some_rule())),
+               BASE_ALREADY_EXISTS);
+    } else if (what == 8) {
+        keep_changes(roll(2));
+    } else {
+        replace_view(roll(VIEWS_AT_ONCE));
+    }
+}
+
+static CH_WAITS void write_some(void)
+{
+    const char *entries = "";
+    for (int rows = 1 + roll(6); rows > 0; rows--)
+        entries = TEXT("%s{'rowKey':<%s>,'mutations':[%s%s]},", entries, key_of(roll(KEYS)),
+                       some_mutation(), roll(2) ? some_mutation() : "");
+    attempt("MutateRows", TEXT("{'tableName':'" CELL_TABLE "','entries':[%s]}", entries));
+}
+
+/* ---- faults ---- */
+
+static void reshape(void *arg)
+{
+    CH_FIBER_ENTRY();
+    for (; world.writing; pass_time(roll(500) * CH_MS)) {
+        const char *id = TEXT("v%d", roll(VIEWS_AT_ONCE)), *table = CELL_TABLE,
+                   *row = key_of(roll(KEYS));
+        if (roll(3)) {
+            table = roll(2) ? TEXT(VIEWS "%s", id) : state_table_of(id);
+            row = ONE_OF("!", "0", "2", "c0012", "g", "m");
+        }
+        attempt(ONE_OF("SplitTablet", "MergeTablets", "MoveTablet"),
+                TEXT("{'table':'%s','row':<%s>}", table, row));
+    }
+}
+
+static void make_trouble(void *arg)
+{
+    CH_FIBER_ENTRY();
+    for (; pass_time(roll(2000) * CH_MS), world.writing; revive()) {
+        struct cell_node *node = roll(5) ? &cell->servers[roll(SERVERS)] : &cell->masters[0];
+        int what = ch_sim_running(node->node) ? roll(8) : -1;
+        if (what == 0 || what == 1) {
+            ch_sim_probe(env, "crash");
+            ch_sim_crash(node->node);
+        } else if (what == 2) {
+            ch_sim_pause(node->node, true);
+        } else if (what == 3) {
+            ch_sim_net_cut(cell->sim, node->host, cell->servers[roll(SERVERS)].host, true);
+        } else if (what > 3) { /* a delayed maintainer may have been replaced when it goes on */
+            OK(ch_fault_set(node->env, node == cell->masters ? "view_complete" : "view_write",
+                            ONE_OF("fail@0.3", "delay:1500")));
+        }
+        pass_time(roll(3000) * CH_MS);
+        ch_sim_pause(node->node, false);
+        ch_sim_net_heal(cell->sim);
+        if (ch_sim_running(node->node))
+            OK(ch_fault_set(node->env, node == cell->masters ? "view_complete" : "view_write",
+                            "off"));
+    }
+}
+
+/* ---- checks ---- */
+
+/* A view that reports no lag must be right at once, unless an uncovered version has vanished. */
+static CH_WAITS void check_view(const char *id, const struct view *view)
+{
+    const char *read = view->read ?: "SELECT * FROM %s";
+    for (int tries = world.uncovers ? 20 : 0;; tries--) {
+        const char *failed = TEXT("%" PRIu64 " ", await_view(id)->failed_rows);
+        const char *shown = TEXT("%s/ %s", result_of(TEXT(read, id)), failed);
+        const char *right =
+            TEXT("%s/ %s", result_of(TEXT(read, TEXT("(%s)", view->instead ?: view->query))),
+                 view->failing ? result_of(view->failing) : "0 ");
+        if (*failed != '0')
+            ch_sim_probe(env, "failed rows");
+        if (strcmp(shown, right) == 0)
+            return;
+        cr_assert(tries > 0, "%s: %s\nshows %s\n  not %s", id, view->query, shown, right);
+        world.now_us += TAB_HOUR_US;
+        jump_clocks(TAB_HOUR_US);
+    }
+}
+
+static CH_WAITS void play_round(void)
+{
+    struct ch_gather troubles;
+    ch_gather_init(&troubles, "troubles");
+    world.writing = true;
+    ch_gather_add(&troubles, reshape, NULL);
+    ch_gather_add(&troubles, make_trouble, NULL);
+    for (int i = 0; i < WRITES; i++, pass_time(roll(200) * CH_MS)) {
+        write_some();
+        if (roll(WRITES / 2) == 0)
+            change_table();
+    }
+    world.writing = false;
+    ch_gather_wait(&troubles);
+    pass_time(8 * CH_S); /* until servers have heard of a rule whose master has crashed */
+    for (int i = 0; i < VIEWS_AT_ONCE; i++)
+        check_view(TEXT("v%d", i), world.views[i]);
+}
+
+static CH_WAITS void play(void)
+{
+    world.now_us = (ch_wall_us(env) - TAB_HOUR_US / 2) / 1000 * 1000;
+    world.uncovers = roll(4) == 0;
+    for (size_t i = 0; i < SERVERS; i++)
+        ch_sim_clock_jump(cell->servers[i].node, (roll(6000) - 3000) * 1000);
+    ensure("ModifyColumnFamilies",
+           family_request(
+               "n",
+               "'create':{'valueType':{'aggregateType':{'inputType':{'int64Type':{}},'sum':{}}}}"),
+           BASE_OK);
+    for (int i = 0; i < 2; i++)
+        ensure("ModifyColumnFamilies",
+               family_request(i ? "f" : "g", TEXT("'update':{'gcRule':%s}", some_rule())), BASE_OK);
+    blk_double_faults(
+        &(struct blk_double_faults){ 50 * CH_US, roll(2) ? CH_MS : 30 * CH_MS, roll(3) ? 0 : 10 });
+    for (int i = 0; i < VIEWS_AT_ONCE; i++) {
+        write_some();
+        replace_view(i);
+    }
+    for (int round = 0; round < ROUNDS; round++)
+        play_round();
+    CALL("DropRowRange", "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
+    for (int i = 0; i < VIEWS_AT_ONCE; i++) {
+        shows(TEXT("v%d", i), "");
+        expect("ReadRows",
+               TEXT("{'tableName':'%s','rows':{'rowRanges':[{'startKeyOpen':<!>}]}}",
+                    state_table_of(TEXT("v%d", i))),
+               BASE_OK, "");
+    }
+    swarm_keep_probes(cell->sim);
+}
+
+static void run(uint64_t seed)
+{
+    run_with_views(play, seed,
+                   FLAGS(seed % 2 ? "--memtable-bytes=2KiB" : "--memtable-bytes=16KiB",
+                         "--log-segment-bytes=32KiB", "--compactor-bytes=2KiB"));
+}
+
+Test(materialized_model, seeds)
+{
+    static const char *const probes[] = { "crash",
+                                          "MutateRows",
+                                          "DropRowRange",
+                                          "ModifyColumnFamilies",
+                                          "SplitTablet",
+                                          "MergeTablets",
+                                          "MoveTablet",
+                                          "failed rows",
+                                          "view row due",
+                                          "view filled again",
+                                          "view batch repeated",
+                                          "view batch fenced off",
+                                          "view group computed from its members" };
+    uint64_t count = seeds_count(SEEDS);
+    cr_assert_eq(swarm_run(seeds_first(1), count, run), 0);
+    for (size_t i = 0; count >= SEEDS && i < sizeof(probes) / sizeof(probes[0]); i++)
+        cr_expect(swarm_reached(probes[i]), "no seed had this: %s", probes[i]);
+}

@@ -1,0 +1,219 @@
+/* What it costs to keep a materialized view up to date, and what happens when that fails. */
+#include <inttypes.h>
+
+#include "views.h"
+
+#define INDEX "SELECT f['x'] AS x, _key FROM t ORDER BY x, _key"
+#define COUNTS "SELECT f['x'] AS x, COUNT(*) AS n FROM t GROUP BY x"
+#define X "CAST(CAST(f['x'] AS STRING) AS INT64)"
+
+/* Each row's f:x is its number and `more`. */
+static CH_WAITS void write_numbers(int from, int to, int more, int64_t time_us)
+{
+    struct base_buf entries = { 0 };
+    for (int row = from; row < to; row++)
+        base_buf_printf(&entries, "{'rowKey':<%s>,'mutations':[%s]},", key_of(row),
+                        set_cell("f:x", time_us, key_of(row + more)));
+    CALL("MutateRows", "{'tableName':'" CELL_TABLE "','entries':[%s]}", ask_text(&entries, &arena));
+}
+
+static const char *text_of(size_t len)
+{
+    return memset(BASE_NEW_ARRAY(&arena, char, len + 1), 'x', len);
+}
+
+static void fault_writes(const char *action)
+{
+    for (size_t i = 0; i < SERVERS; i++)
+        OK(ch_fault_set(cell->servers[i].env, "view_write", action));
+}
+
+/* The rows that all servers read, also of the views' states. */
+static CH_WAITS uint64_t cost_of_change(int row, const char *mutation)
+{
+    pass_time(5 * CH_S);
+    uint64_t before = counted("strata_tablet_rows_read_total");
+    mutate(key_of(row), mutation);
+    pass_time(5 * CH_S);
+    return counted("strata_tablet_rows_read_total") - before;
+}
+
+static CH_WAITS void costs(void)
+{
+    write_numbers(0, 50, 0, 0);
+    create_view("by_x", INDEX);
+    create_view("sums", "SELECT '*' AS _key, COUNT(*) AS n, SUM(" X ") AS s FROM t GROUP BY 1");
+    create_view("ends",
+                "SELECT '*' AS _key, MAX(" X ") AS m, MIN(LENGTH(_key)) AS same FROM t GROUP BY 1");
+    uint64_t overwrite = cost_of_change(1, set_cell("f:x", 0, "3")),
+             deletion = cost_of_change(2, "{'deleteFromRow':{}}");
+    cr_assert(overwrite > 0 && overwrite <= 8 && deletion <= 8, "%" PRIu64 ", %" PRIu64, overwrite,
+              deletion);
+    write_numbers(50, 12000, 0, 0);
+    cr_assert_eq(cost_of_change(3, set_cell("f:x", 0, "4")), overwrite);
+    cr_assert_eq(cost_of_change(4, "{'deleteFromRow':{}}"), deletion);
+    cr_assert_gt(cost_of_change(11999, "{'deleteFromRow':{}}"), 11000, "the maximum was removed");
+    shows("ends", "* 11998 4 ");
+    shows("sums", TEXT("* %s", result_of("SELECT COUNT(*), SUM(" X ") FROM t")));
+
+    uint64_t before = counted("strata_tablet_rows_read_total");
+    cr_assert_str_eq(result_of("SELECT _key FROM by_x WHERE x = '0777'"), "0777 ");
+    pass_time(100 * CH_S);
+    cr_assert_eq(counted("strata_tablet_rows_read_total") - before, 1, "idle views read nothing");
+}
+
+Test(materialized, a_change_and_a_lookup_cost_the_same_at_any_size)
+{
+    run_with_views(costs, 1, NULL);
+}
+
+static CH_WAITS void many_batches(void)
+{
+    const char *wide = "SELECT f['x'] AS x, REPEAT('x', 4000 * COUNT(*)) AS text FROM t GROUP BY x";
+    expect("ModifyColumnFamilies", family_request("f", "'update':{'gcRule':{'maxAge':'600s'}}"),
+           BASE_OK, "*");
+    write_numbers(0, 4500, 0, -1);
+    fault_writes("fail@0.01");
+    create_view("by_x", INDEX);
+    create_view("wide", wide);
+    cr_assert_str_eq(result_of("SELECT COUNT(*), SUM(LENGTH(text)) FROM wide"), "4500 18000000 ");
+    cr_assert_eq(await_view("by_x")->filled_rows, 4500);
+    shows("by_x", result_of(INDEX));
+    jump_clocks(400 * TAB_SECOND_US);
+    write_numbers(7, 8, 1, -1);
+    jump_clocks(400 * TAB_SECOND_US);
+    shows("by_x", "0008 0007 ");
+    shows("wide", result_of(wide));
+    CALL("DeleteMaterializedView", "{'name':'" VIEWS "wide'}");
+    write_numbers(0, 4500, 0, -1);
+    await_view("by_x");
+    expect("ModifyColumnFamilies", family_request("f", "'drop':true"), BASE_OK, "*");
+    shows("by_x", "");
+}
+
+Test(materialized, fills_and_expiries_go_on_over_many_batches)
+{
+    run_with_views(many_batches, 1, NULL);
+}
+
+static CH_WAITS void failures(void)
+{
+    const char *long_key = text_of(4096);
+    create_view("by_x", INDEX);
+    create_view("sums",
+                "SELECT SUBSTR(_key, 1, 1) AS k, SUM(" X ") AS s, MAX(1) AS m FROM t GROUP BY k");
+    mutate("a1", set_cell("f:x", 0, "one"));
+    mutate("a2", set_cell("f:x", 0, "2"));
+    mutate("b1", set_cell("f:x", 0, "9223372036854775807"));
+    mutate("b2", set_cell("f:x", 0, "1"));
+    OK(cell_set(client, "c", "x", 0, base_bytes_str(text_of(20 << 20)), ch_in(env, 60 * CH_S)));
+    mutate(long_key, set_cell("f:x", 0, "5"));
+    shows("sums", "a 2 1 x 5 1 ");
+    shows("by_x", "1 b2 2 a2 9223372036854775807 b1 one a1 ");
+    expect("ListViewStates", "{}", BASE_OK,
+           "*by_x*'failedRows':'2'*16 MiB*row key has 4099 "
+           "bytes*sums*'failedRows':'3'*'key':'YTE=','error':*one*'key':'Yg==','error':'INT64 "
+           "overflow in SUM','group':true*");
+    mutate("a1", set_cell("f:x", 0, "1"));
+    mutate("b1", "{'deleteFromRow':{}}");
+    mutate("c", set_cell("f:x", 0, "4"));
+    shows("sums", "a 3 1 b 1 1 c 4 1 x 5 1 ");
+    cr_assert_eq(await_view("sums")->failed_rows, 0);
+
+    static const char *const failing[][2] = {
+        { "SELECT _key, i FROM t, UNNEST([1, 2]) AS i WHERE _key = 'c' ORDER BY _key",
+          "*same key*" },
+        { "SELECT _key, i FROM t, UNNEST([1, 1]) AS i WHERE _key = 'c' ORDER BY _key, i",
+          "*same key*" },
+        { "SELECT i FROM t, UNNEST(GENERATE_ARRAY(1, 50000)) AS i WHERE _key = 'c' GROUP BY i",
+          "*too many*" },
+        { "SELECT _key FROM t, UNNEST(GENERATE_ARRAY(1, 50000)), UNNEST(GENERATE_ARRAY(1, 50000)) "
+          "WHERE _key = 'c' GROUP BY 1",
+          "*computes too much*" },
+        { "SELECT f['no'] AS _key FROM t WHERE _key = 'c' GROUP BY 1", "*has 0 bytes*" },
+        { "SELECT _key, TIMESTAMP '1960-01-01' AS _timestamp FROM t WHERE _key = 'c' ORDER BY 1",
+          "*before 1970*" },
+        { "SELECT _key, HLL_COUNT.MERGE(f['x']) AS n FROM t WHERE _key = 'c' GROUP BY 1",
+          "*needs sketches*" },
+    };
+    for (size_t i = 0; i < sizeof(failing) / sizeof(failing[0]); i++) {
+        create_view("v", failing[i][0]);
+        shows("v", "");
+        expect("ListViewStates", "{}", BASE_OK, failing[i][1]);
+        CALL("DeleteMaterializedView", "{'name':'" VIEWS "v'}");
+    }
+}
+
+Test(materialized, a_failing_row_or_group_is_counted_named_and_left_out)
+{
+    run_with_views(failures, 1, NULL);
+}
+
+static CH_WAITS size_t files_of_changes(void)
+{
+    const Strata__Tablet__V1__TabletMeta *tablet = tablets_of(CELL_TABLE)->tablets[0];
+    size_t count = 0;
+    for (size_t i = 0; i < tablet->n_files; i++)
+        count += tablet->files[i]->last_us > 0;
+    return count;
+}
+
+static CH_WAITS void stuck(void)
+{
+    write_numbers(0, 300, 0, 0);
+    create_view("counts", COUNTS);
+    const char *before = result_of(COUNTS);
+    fault_writes("fail");
+    write_numbers(0, 300, 100, 0);
+    operation *begun =
+        expect("CreateMaterializedView", view_request("by_x", INDEX), BASE_OK, "*").replies[0];
+    pass_time(30 * CH_S);
+    cr_assert(!begun->done && files_of_changes() > 0);
+    expect("ExecuteQuery", query_request("SELECT * FROM by_x"), BASE_FAILED_PRECONDITION,
+           "*being filled*");
+    expect("ListViewStates", "{}", BASE_OK,
+           "*by_x*'filling':true*counts*'lagUs':'30?????[0-9]'*'problem':'fault view_write'*");
+    cr_assert_str_eq(result_of("SELECT * FROM counts"), before);
+    jump_clocks(8 * TAB_HOUR_US);
+    pass_time(300 * CH_S);
+    cr_assert_eq(files_of_changes(), 0);
+    fault_writes("off");
+    await_operation(begun);
+    shows("counts", result_of(COUNTS));
+
+    blk_double_faults(&(struct blk_double_faults){ .full = "no space" });
+    pass_time(2 * CH_S);
+    mutate(key_of(1), "{'deleteFromRow':{}}");
+    pass_time(10 * CH_S);
+    expect("ListViewStates", "{}", BASE_OK, "*no space*");
+    CALL("DeleteMaterializedView", "{'name':'" VIEWS "by_x'}");
+    blk_double_faults(&(struct blk_double_faults){ 0 });
+    shows("counts", result_of(COUNTS));
+}
+
+Test(materialized, a_stuck_view_says_so_keeps_little_and_catches_up)
+{
+    run_with_views(stuck, 1, FLAGS("--memtable-bytes=1KiB"));
+}
+
+static CH_WAITS void uncovering(void)
+{
+    const Strata__Tablet__V1__TabletMeta *tablet = tablets_of(CELL_TABLE)->tablets[0];
+    create_view("by_x", INDEX);
+    mutate("a", set_cell("f:x", 1000, "old"));
+    mutate("a", set_cell("f:x", 2000, "new"));
+    slow_appends("/tablet/sst/", 4 * CH_S); /* the flush drops "old", but ends after the deletion */
+    mutate("a", set_cell("g:y", 0, text_of(20000)));
+    mutate("a", "{'deleteFromColumn':{'familyName':'f','columnQualifier':<x>,'timeRange':{'"
+                "startTimestampMicros':2000}}}");
+    shows("by_x", "old a ");
+    pass_time(60 * CH_S);
+    cr_assert_gt(tablets_of(CELL_TABLE)->tablets[0]->n_files, tablet->n_files);
+    cr_assert_str_eq(result_of(INDEX), "NULL a ");
+    shows("by_x", "NULL a ");
+}
+
+Test(materialized, an_uncovered_version_leaves_the_view_when_it_is_collected)
+{
+    run_with_views(uncovering, 1, FLAGS("--memtable-bytes=16KiB"));
+}
