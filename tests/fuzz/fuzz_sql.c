@@ -1,15 +1,23 @@
 /* Any SQL is refused with a reason, or runs within a fiber's stack and gives values of the
  * types that it promised. Half of the rounds damage the queries of the unit test. The others call
- * a function with extreme arguments. */
+ * a function with extreme arguments. Materialized views are made of both, because a crash in one
+ * would come back at every start. */
 #include <ctype.h>
 #include <sys/resource.h>
 
 #include "bed.h"
 #include "chassis/fiber.h"
 #include "fuzz.h"
+#include "materialized/mview.h"
 #include "scalar/function.h"
 
 static const char *samples[500];
+static const char *const views[] = {
+    "SELECT f['x'] x, _key, g, n, 1.5 `a.b` FROM t WHERE _key > '' ORDER BY 1, 2",
+    "SELECT * FROM UNPACK(SELECT * FROM t(with_history => TRUE)) ORDER BY _timestamp, _key",
+    "SELECT q _key, MIN(f[q]) m, AVG(n[q]) a FROM t, UNNEST(MAP_KEYS(f)) q GROUP BY 1 HAVING a > 0",
+    "SELECT * FROM (SELECT WRITE_TIMESTAMP(f, 'x') _timestamp, COUNT(*) c FROM t GROUP BY 1)", NULL
+};
 static const char *const pieces[] = { "(",
                                       ")",
                                       "[",
@@ -96,7 +104,46 @@ static void put_call(struct base_buf *out)
     }
     if (cast)
         base_buf_printf(out, ") AS %s", types[fuzz_below(5)]);
-    base_buf_put_str(out, ") FROM t");
+    const char *const ends[] = { "FROM t", "v, _key FROM t ORDER BY 2",
+                                 "v, _key FROM t ORDER BY 1, 2", "v FROM t GROUP BY 1" };
+    base_buf_printf(out, ") %s",
+                    chosen->fn || fuzz_below(2) ? ends[chosen->fn ? fuzz_below(4) : 0]
+                                                : "v, 'k' k FROM t GROUP BY k");
+}
+
+/* Each part is merged into a group twice and taken out once, and the group is shown. */
+static void run_view(struct bed *bed, struct base_bytes text)
+{
+    Strata__Tablet__V1__MaterializedMeta meta = { .query = ch_data_of(text),
+                                                  .input =
+                                                      tab_sql_schema_of(bed->table, &bed->arena) };
+    struct base_buf parts = { 0 }, scratch = { 0 };
+    struct tab_edit edit = { 0 };
+    struct tab_mview view;
+    if (base_status_drop(tab_mview_open(&meta, &view)) != BASE_OK)
+        return;
+    for (size_t i = 0; i < bed->row_count && view.span_count; i++, parts.len = 0) {
+        if (base_status_drop(tab_mview_contribute(&view, &bed->rows[i], &parts)) != BASE_OK)
+            continue;
+        struct base_bytes rest = base_buf_bytes(&parts), last = BASE_BYTES_EMPTY, key, value;
+        for (; tab_edit_next(&rest, &key, &value); last = key) {
+            BASE_ASSERT(base_bytes_cmp(last, key) < 0 && value.len > 0);
+            if (!view.grouped)
+                continue;
+            tab_mview_group_begin(&view);
+            for (int n = 0; n < 2; n++)
+                tab_mview_group_replace(&view, BASE_BYTES_EMPTY, value);
+            BASE_ASSERT(tab_mview_group_replace(&view, value, BASE_BYTES_EMPTY) ||
+                        view.has_members);
+            tab_mview_group_put(&view, &scratch);
+            BASE_ASSERT(base_status_drop(tab_mview_group_show(&view, key, true, &edit, &scratch)) !=
+                        BASE_DATA_LOSS);
+        }
+    }
+    tab_mview_close(&view);
+    tab_edit_free(&edit);
+    base_buf_free(&parts);
+    base_buf_free(&scratch);
 }
 
 static bool run(struct base_bytes text)
@@ -107,6 +154,7 @@ static bool run(struct base_bytes text)
     bool accepted = bed.code == BASE_OK;
     bed.options.naive = true;
     BASE_ASSERT(!accepted || strcmp(bed_execute(&bed), planned) == 0 || bed.code != BASE_OK);
+    run_view(&bed, text);
     bed_destroy(&bed);
     return accepted;
 }
@@ -115,7 +163,7 @@ static bool one_round(void)
 {
     struct base_buf text = { 0 };
     if (fuzz_below(2))
-        fuzz_text(&text, samples, pieces);
+        fuzz_text(&text, fuzz_below(4) ? samples : views, pieces);
     else
         put_call(&text);
     bool accepted = fuzz_exact(base_buf_bytes(&text), run);

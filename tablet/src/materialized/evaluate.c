@@ -51,6 +51,12 @@ static void put_totals(struct tab_mview_plan *plan, const struct sql_total *tota
 
 /* ---- a source row ---- */
 
+static CH_WAITS void give_way(void)
+{
+    if (ch_in_fiber())
+        ch_yield_background();
+}
+
 struct part {
     struct base_buf key, next_key;
     struct tab_edit value;
@@ -104,12 +110,12 @@ struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab
     struct part part = { 0 };
     base_status_drop(reset(plan)); /* a group may have been given up */
     sql_feed(plan->query, row);
-    for (uint64_t effort = 0; sql_step(plan->query) == SQL_BUSY; ch_yield_if_long()) {
+    for (uint64_t effort = 0; sql_step(plan->query) == SQL_BUSY; give_way()) {
         effort += MAX(work->effort, STEP_EFFORT_MIN);
         if (effort > ROW_EFFORT_MAX)
             sql_spend(work, effort);
     }
-    for (size_t weight = 0; plan->group->keep.count && !sql_failed(work); ch_yield_if_long()) {
+    for (size_t weight = 0; plan->group->keep.count && !sql_failed(work); give_way()) {
         reuse_arena(work, plan->group);
         base_buf_clear(&part.value.bytes);
         (plan->grouped ? take_group : take_index_row)(plan, &part);

@@ -128,7 +128,7 @@ static void place_key(struct tab_mview_plan *plan, size_t key)
 }
 
 /* No two source rows may share a row of an index. The fields of a row key schema do not prove
- * that, because two keys can encode the same values. So such an index gets _key as its last field. */
+ * that, because two keys can encode the same values. So _key is appended to them. */
 static void make_index(struct tab_mview_plan *plan)
 {
     struct sql_query *query = plan->query;

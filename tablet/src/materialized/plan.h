@@ -1,7 +1,7 @@
 /* plan.h: a view's compiled query, and where its columns are stored.
  *
  * The stages up to GROUP BY run for one source row at a time, and the groups that they leave are
- * its parts. An index is made to group by its keys and all its columns, so both kinds work alike. */
+ * its parts. An index is made to group by its keys and all its columns, so it works alike. */
 #ifndef TAB_MVIEW_PLAN_H
 #define TAB_MVIEW_PLAN_H
 

@@ -183,7 +183,8 @@ static CH_WAITS struct base_status partial_update_instance(struct tab_admin *adm
 
 /* ---- DeleteInstance ---- */
 
-/* Deletes all tables and their materialized views, or none if one is protected or the instance has backups. */
+/* Deletes all tables and their materialized views, or none if one is protected or the instance
+ * has backups. */
 static CH_WAITS struct base_status delete_tables(struct tab_admin *admin, struct base_bytes name)
 {
     Strata__Tablet__V1__TableMeta **tables;

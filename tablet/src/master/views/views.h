@@ -21,14 +21,15 @@ struct base_status tab_mview_show_operation(
 /* FAILED_PRECONDITION: a view reads this table. */
 struct base_status tab_check_no_mviews(struct tab_admin *admin,
                                        struct base_bytes table) CH_WAITS BASE_MUST_CHECK;
-/* Deletes an instance's views. A dry run only fails with FAILED_PRECONDITION if one is protected. */
+/* Deletes an instance's views. A dry run only fails with FAILED_PRECONDITION if one is
+ * protected. */
 struct base_status tab_mviews_delete(struct tab_admin *admin, struct base_bytes instance,
                                      bool dry_run) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- tables.c ---- */
 /* The record of a new table of a view, without families. */
 Strata__Tablet__V1__TableMeta tab_mview_table(struct base_bytes name);
-/* Makes both rules hold in an instance, or in all if it is empty. Only for who runs `alone`. */
+/* Makes both rules hold in an instance, or in all if it is empty. The caller runs `alone`. */
 struct base_status tab_mviews_complete(struct tab_admin *admin,
                                        struct base_bytes instance) CH_WAITS BASE_MUST_CHECK;
 /* For a pass: starts that in the background, if the tables that it has read need it. */

@@ -25,15 +25,16 @@ bool tab_heat_covers(const struct tab_schema *schema);
 /* Tells that sample of a row, if it covers the table. */
 void tab_heat_count(struct ch_env *env, const struct tab_schema *schema, struct base_bytes row,
                     bool write);
-/* Returns a reference to the schema of the table that a read is for. FAILED_PRECONDITION: it is a
- * materialized view whose first fill has not ended. */
 struct tab_read_names {
     ProtobufCBinaryData table, authorized_view, materialized_view;
 };
+/* Returns a reference to the schema of the table that a read is for. FAILED_PRECONDITION: it names
+ * a materialized view whose first fill has not ended. */
 struct base_status tab_read_schema(struct tab_server *server, const struct ch_call *call,
                                    struct tab_read_names names, bool fresh,
                                    struct tab_schema **schema) CH_WAITS BASE_MUST_CHECK;
-/* Opens a call of ReadRows at this server itself, which may send a row in parts. The caller sets the deadline in `options`, which are lent to the stream. */
+/* Opens a call of ReadRows at this server itself, which may send a row in parts. The caller sets
+ * the deadline in `options`, which are lent to the stream. */
 struct base_status tab_read_open(struct tab_server *server, struct ch_call_options *options,
                                  struct ch_client_stream **stream) CH_WAITS BASE_MUST_CHECK;
 /* RESOURCE_EXHAUSTED: the request adds data, and the disks are nearly full. Or its project is over

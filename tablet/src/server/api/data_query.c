@@ -7,6 +7,7 @@
 #include "data.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "google/rpc/error_details.pb-c.h"
+#include "metadata/materialized.h"
 
 enum {
     BATCH_BYTES = 256 << 10,
@@ -223,7 +224,12 @@ static CH_WAITS bool on_row(void *self, const struct tab_row *row)
 
 static CH_WAITS struct base_status feed(struct execution *run, struct ch_client_stream *stream)
 {
-    BASE_TRY(ch_stream_send(stream, sql_reads(run->query)));
+    Google__Bigtable__V2__ReadRowsRequest request = *sql_reads(run->query);
+    if (tab_table_role(ch_bytes_of(request.table_name)) == TAB_MVIEW_ROWS) {
+        request.materialized_view_name = request.table_name;
+        request.table_name.len = 0;
+    }
+    BASE_TRY(ch_stream_send(stream, &request));
     BASE_TRY(ch_stream_close_send(stream));
     while (run->hungry) {
         Google__Bigtable__V2__ReadRowsResponse *message;

@@ -8,7 +8,7 @@ static struct base_status name_of(const struct ch_call *call, struct tab_read_na
                                   struct base_bytes *name)
 {
     BASE_TRY(tab_target_table(names.table, names.authorized_view, name));
-    if (names.materialized_view.len == 0) { /* queries and maintainers read a view's tables so */
+    if (names.materialized_view.len == 0) { /* maintainers and checks read a view's tables so */
         bool inner = !ch_call_is_front(call) && tab_table_role(*name) != TAB_PLAIN_TABLE;
         return inner ? BASE_STATUS_OK : tab_table_name_check(*name);
     }
@@ -27,8 +27,7 @@ struct base_status tab_read_schema(struct tab_server *server, const struct ch_ca
     struct base_bytes name;
     BASE_TRY(name_of(call, names, &name));
     BASE_TRY(tab_server_schema(server, name, fresh, tab_call_deadline(server, call), schema));
-    const Strata__Tablet__V1__MaterializedMeta *view = (*schema)->meta->materialized;
-    if (!view || view->filled_us)
+    if (names.materialized_view.len == 0 || (*schema)->meta->materialized->filled_us)
         return BASE_STATUS_OK;
     tab_schema_unref(*schema);
     if (!fresh)

@@ -162,6 +162,10 @@ struct tab_tablet {
     struct tab_ingest ingest;
     uint64_t ingest_seq; /* its applied_seq before it began to ingest */
     struct tab_tidying tidying;
+    struct {
+        uint64_t stream;
+        int64_t from_us;
+    } fill; /* of a materialized view, for which it was last prepared (views/service.c) */
     uint64_t settled_files; /* its work names no new file up to this number */
     uint64_t settling_seq;  /* its applied_seq when upkeep last looked whether it is idle */
 };

@@ -91,7 +91,7 @@ static CH_WAITS void change_group(struct changing *c, struct group group)
                                    tab_mview_group_replace(query, BASE_BYTES_EMPTY, group.totals));
     for (; c->next < c->end && base_bytes_eq(c->next->id, group.id); c->next++) {
         known = known && tab_mview_group_replace(query, c->next->before, c->next->after);
-        ch_yield_if_long();
+        ch_yield_background();
     }
     if (known && !is_full(c->m))
         show(c->m, group);
@@ -212,7 +212,7 @@ struct base_status tab_groups_settle(struct tab_maintainer *m, struct base_buf *
         base_buf_set(from, key_of(m, TAB_STATE_STALE, group.id));
         if (is_full(m) || ch_now(state->server->env) > ends)
             break;
-        ch_yield_if_long();
+        ch_yield_background();
     }
     if (done == s.group_count && done < GROUPS_MAX)
         base_buf_clear(from);

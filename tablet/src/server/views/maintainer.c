@@ -184,6 +184,7 @@ static CH_WAITS struct base_status follow_changes(struct round *round, bool *los
     base_arena_free(&m->position.arena);
     m->position = round->reached;
     round->reached = (struct tab_view_position){ 0 };
+    m->state.progress.position_us = position_of(&m->position, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
     return BASE_STATUS_OK;
 }
 
@@ -237,20 +238,19 @@ static CH_WAITS struct base_status begin_fill(struct round *round)
     struct tab_maintainer *m = round->m;
     Strata__Tablet__V1__ViewProgress *progress = &m->state.progress;
     bool lost;
-    ch_info(round->env, "filling %s%s", m->state.view->name,
-            !progress->stream ? ""
-            : progress->stream == m->source->inner_stream
-                ? " again, because its table's changes have expired"
-                : " again, because its table's families have changed");
-    if (progress->stream)
+    if (progress->stream) {
+        ch_info(round->env, "filling %s again, because its table's %s", m->state.view->name,
+                progress->stream == m->source->inner_stream ? "changes have expired"
+                                                            : "families have changed");
         ch_sim_probe(round->env, "view filled again");
+    }
     set_position(m, 0);
     BASE_TRY(follow_changes(round, &lost));
     progress->stream = m->source->inner_stream;
     progress->filling = true;
     progress->filled_rows = 0;
     base_buf_clear(&m->state.fill_from);
-    return BASE_STATUS_OK;
+    return tab_state_commit(&m->state);
 }
 
 static CH_WAITS struct base_status fill_some(struct round *round)
@@ -360,9 +360,11 @@ static CH_WAITS struct base_status run_round(struct round *round)
     bool lost = !progress->stream || progress->stream != m->source->inner_stream;
     if (!lost)
         BASE_TRY(follow_changes(round, &lost));
-    if (lost)
+    if (lost) {
         BASE_TRY(begin_fill(round));
-    progress->position_us = position_of(&m->position, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
+        round->behind = true;
+        return BASE_STATUS_OK;
+    }
     BASE_TRY(follow_expiries(round, began_us));
     bool filled = progress->filling;
     if (filled)

@@ -7,7 +7,7 @@
 #include "server/changes/record.h"
 #include "server/store/loan.h"
 
-enum { CHANGES_MAX = 10000, CHANGE_BYTES_MAX = 256 << 10, BATCHES_AT_ONCE = 3 };
+enum { CHANGES_MAX = 10000, CHANGE_BYTES_MAX = 256 << 10, BATCHES_AT_ONCE = 3, PREPARED_S = 120 };
 
 typedef Strata__Tablet__V1__ReadChangesRequest changes_request;
 typedef Strata__Tablet__V1__ReadChangesReply changes_reply;
@@ -59,13 +59,21 @@ static CH_WAITS struct base_status check_stream(struct tab_server *server, struc
 
 /* After this, only a recorded change or an expiry alters what a read shows. The mark waits for
  * writes that were not recorded. The claim ends the compactions that follow an older rule, and
- * flushes the deletions that later ones would not see. */
+ * flushes the deletions that later ones would not see. A fill that keeps failing at another tablet
+ * must not keep this one from compacting, so it may begin at an earlier time. */
 static CH_WAITS struct base_status prepare_fill(struct tab_tablet *tablet, ch_time deadline,
                                                 int64_t *from_us)
 {
+    uint64_t stream = tablet->schema->inner_stream;
+    *from_us = tablet->fill.from_us;
+    if (tablet->fill.stream == stream &&
+        *from_us > ch_wall_us(tablet->store->env) - PREPARED_S * TAB_SECOND_US)
+        return BASE_STATUS_OK;
     BASE_TRY(tab_changes_mark(tablet, deadline));
     *from_us = tablet->changes_us;
     BASE_TRY(tab__claim(tablet, deadline));
+    tablet->fill.stream = stream;
+    tablet->fill.from_us = *from_us;
     tablet->splitting = false;
     ch_cond_broadcast(&tablet->changed);
     ch_cond_broadcast(&tablet->store->work);

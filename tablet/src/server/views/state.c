@@ -26,7 +26,7 @@ static CH_WAITS bool on_row(void *self, const struct tab_row *row)
 {
     struct scanning *scanning = self;
     scanning->ended = !scanning->scan.fn(scanning->scan.self, row);
-    ch_yield_if_long();
+    ch_yield_background();
     return !scanning->ended;
 }
 

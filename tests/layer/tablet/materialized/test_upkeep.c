@@ -1,6 +1,7 @@
 /* What it costs to keep a materialized view up to date, and what happens when that fails. */
 #include <inttypes.h>
 
+#include "server/views/service.h"
 #include "views.h"
 
 #define INDEX "SELECT f['x'] AS x, _key FROM t ORDER BY x, _key"
@@ -216,4 +217,43 @@ static CH_WAITS void uncovering(void)
 Test(materialized, an_uncovered_version_leaves_the_view_when_it_is_collected)
 {
     run_with_views(uncovering, 1, FLAGS("--memtable-bytes=16KiB"));
+}
+
+static CH_WAITS enum base_code write_old_batch(const char *row)
+{
+    Strata__Tablet__V1__WriteBatchRequest request = STRATA__TABLET__V1__WRITE_BATCH_REQUEST__INIT;
+    struct tab_edit edit = { 0 };
+    enum base_code code = BASE_OUT_OF_RANGE;
+    void *reply;
+    tab_edit_delete_row(&edit, base_bytes_str(row));
+    request.table = tablets_of(VIEWS "counts")->tablets[0]->table;
+    request.batch = 1;
+    request.entries = ch_data_of(base_buf_bytes(&edit.bytes));
+    for (size_t i = 0; i < SERVERS && code == BASE_OUT_OF_RANGE; i++)
+        code = base_status_drop(cell_call(cell, i, TAB_VIEWS_METHOD(WRITE_BATCH), &request,
+                                          ch_in(env, 10 * CH_S), &arena, &reply));
+    tab_edit_free(&edit);
+    return code;
+}
+
+static CH_WAITS void fencing(void)
+{
+    static const char *const steps[] = { "SplitTablet", "MoveTablet", "MergeTablets" };
+    write_numbers(0, 2, 0, 0);
+    create_view("counts", COUNTS);
+    ch_sim_crash(cell->servers[server_of(tablets_of(VIEWS "counts")->tablets[0])].node);
+    revive();
+    for (int i = 0; i < 4; i++) {
+        shows("counts", "0000 1 0001 1 ");
+        cr_assert(write_old_batch("0000") == BASE_ABORTED &&
+                      write_old_batch("0001") == BASE_ABORTED,
+                  "step %d", i);
+        if (i < 3)
+            CALL(steps[i], "{'table':'" VIEWS "counts','row':<%s>}", key_of(i == 0));
+    }
+}
+
+Test(materialized, a_late_write_is_refused_after_a_crash_a_split_a_move_and_a_merge)
+{
+    run_with_views(fencing, 1, NULL);
 }
