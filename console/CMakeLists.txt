@@ -1,7 +1,7 @@
 # console: answers about a running cell, for the `strata` command and for the web pages. Each part but `cell` answers one kind of question.
 strata_part(cell PUBLIC_DEPS chassis proto_strata_chassis proto_strata_clustermgr proto_strata_console)
 strata_part(figures PUBLIC_DEPS console_cell clustermgr_figures DEPS chassis_form PkgConfig::JANSSON m)
-strata_part(health PUBLIC_DEPS console_figures console_operations tablet_client proto_strata_blockstore proto_strata_queryapi proto_strata_txlayer DEPS queryapi_entity txlayer_client proto_strata_consensus m)
+strata_part(health PUBLIC_DEPS console_figures console_operations tablet_client proto_strata_blockstore proto_strata_queryapi proto_strata_txlayer DEPS console_data queryapi_entity txlayer_client proto_strata_consensus m)
 strata_part(usage PUBLIC_DEPS console_cell proto_strata_queryapi DEPS m)
 set(prices ${CMAKE_CURRENT_SOURCE_DIR}/prices.json)
 set_source_files_properties(src/usage/usage.c PROPERTIES OBJECT_DEPENDS ${prices} COMPILE_DEFINITIONS PRICES="${prices}")

@@ -154,3 +154,9 @@ groups:
         for: 1h
         labels: { severity: ticket }
         annotations: { summary: "Backups of cluster {{ $labels.cell }} fail. strata backup schedule says why." }
+      # The lag of a stuck view grows too. Fills and failed rows raise no alert.
+      - alert: StrataViewBehind
+        expr: max by (cell) (strata_tablet_view_lag_milliseconds) > 60e3
+        for: 10m
+        labels: { severity: ticket }
+        annotations: { summary: "A materialized view of cluster {{ $labels.cell }} is over a minute behind its table. strata status names the view." }

@@ -39,7 +39,7 @@ static const struct service {
     { "strata.queryapi.v1.Indexes", "List ListBuilds" },
     { "strata.queryapi.v1.Ledger", "Read" },
     /* The console answers these itself, by calling others. */
-    { "strata.console.v1.Data", "ListDatabases ListTables FindTables GetTableStats",
+    { "strata.console.v1.Data", "ListDatabases ListTables FindTables GetTableStats ListViews",
       "BrowseRows RunSql" },
     { "strata.console.v1.Figures", "GetFigures GetMap" },
     { "strata.console.v1.Health", "GetStatus ListEvents GetHeat GetScaling" },

@@ -86,6 +86,51 @@ static void message_print(const CONSOLE_PB(Finding) * message)
         printf("    if most of its members are lost for good, see `strata recover`\n");
 }
 
+static const char *view_state(struct cli *cli, const CONSOLE_PB(View) * view)
+{
+    const char *fill =
+        view->filling ? base_arena_printf(&cli->arena, "filling, %.0f rows done", view->filled_rows)
+                      : "";
+
+    if (!view->problem.len)
+        return view->filling ? fill : "ready";
+    return base_arena_printf(&cli->arena, "%s%sretrying: %.*s", fill, view->filling ? "; " : "",
+                             BASE_FMT(view->problem));
+}
+
+static void failures_print(const CONSOLE_PB(View) * view)
+{
+    enum { SHOWN = 3 };
+
+    if (view->n_failures)
+        printf("first failures of %.*s:\n", BASE_FMT(view->name));
+    for (size_t i = 0; i < view->n_failures && i < SHOWN; i++)
+        printf("    - %s %.*s: %.*s\n", view->failures[i]->group ? "group" : "row",
+               BASE_FMT(view->failures[i]->key), BASE_FMT(view->failures[i]->error));
+}
+
+static void views_print(struct cli *cli, const CONSOLE_PB(Status) * verdict)
+{
+    static const char *const heads[] = { "MATERIALIZED VIEW", "LAG", "FAILED ROWS", "STATE" };
+    struct cli_table table;
+
+    cli_table_init(&table, &cli->arena, 4, heads);
+    for (size_t i = 0; i < verdict->n_views; i++) {
+        const CONSOLE_PB(View) *view = verdict->views[i];
+        const char *cells[] = { cli_str(cli, view->name), "-", "-", view_state(cli, view) };
+
+        if (view->_lag_seconds_case) {
+            cells[1] = base_arena_printf(&cli->arena, "%.1f s", view->lag_seconds);
+            cells[2] = base_arena_printf(&cli->arena, "%.0f", view->failed_rows);
+        }
+        cli_table_row(&table, cells);
+    }
+    cli_table_print(&table, stdout);
+    for (size_t i = 0; i < verdict->n_views; i++)
+        failures_print(verdict->views[i]);
+    printf("\n");
+}
+
 /* A witness has none. */
 static CH_WAITS bool has_blockstore(struct cli *cell)
 {
@@ -121,6 +166,8 @@ static CH_WAITS void verdict_print(struct cli *cell, void *arg)
     else if (has_blockstore(cell))
         puts("may fail now: not known, because the blockmaster did not answer");
     printf("\n");
+    if (verdict->n_views)
+        views_print(cell, verdict);
     fflush(stdout);
     cli_cell_print(cell);
 }

@@ -29,6 +29,10 @@ struct base_status console_run_sql(struct console_cell *cell,
                                    const CONSOLE_PB(RunSqlRequest) * request,
                                    struct base_arena *arena,
                                    CONSOLE_PB(RunSqlReply) * *reply) CH_WAITS BASE_MUST_CHECK;
+struct base_status console_list_views(struct console_cell *cell,
+                                      const CONSOLE_PB(ListViewsRequest) * request,
+                                      struct base_arena *arena,
+                                      CONSOLE_PB(ListViewsReply) * *reply) CH_WAITS;
 struct base_status console_get_table_stats(struct console_cell *cell,
                                            const CONSOLE_PB(GetTableStatsRequest) * request,
                                            struct base_arena *arena,

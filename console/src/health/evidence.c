@@ -2,6 +2,7 @@
  * processes that hang cost one CONSOLE_PROCESS_PATIENCE together. */
 #include <math.h>
 
+#include "console/bigtable.h"
 #include "console/figures.h"
 #include "console/operations.h"
 #include "heat.h"
@@ -39,6 +40,7 @@ static const struct figure {
     [COMMITS] = { "strata_txlayer_commits_total" },
     [CONFLICTS] = { "strata_txlayer_aborts_total" },
     [APPLIED_ROWS] = { "strata_txlayer_applied_rows_total", "process" },
+    [VIEWS] = { "strata_tablet_views" },
 };
 
 struct inquiry {
@@ -347,6 +349,24 @@ static void damage_ask(void *arg)
     base_status_free(&status);
 }
 
+static void views_ask(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct inquiry *q = arg;
+    CONSOLE_PB(ListViewsRequest) request = STRATA__CONSOLE__V1__LIST_VIEWS_REQUEST__INIT;
+    bool served = false;
+
+    for (size_t i = 0; i < q->seen.census.count; i++)
+        served |= same(q->seen.census.processes[i].job, "tabletserver");
+    if (!served)
+        return;
+    struct base_status status = console_list_views(q->cell, &request, q->arena, &q->seen.views);
+
+    if (base_failed(status))
+        q->seen.views_unread = base_arena_strdup(q->arena, base_status_text(&status));
+    base_status_free(&status);
+}
+
 static void restores_ask(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -384,7 +404,7 @@ static CH_WAITS void inquire(struct inquiry *q)
 {
     static ch_fiber_fn *const questions[] = { troubles_ask, versions_ask, builds_ask, blocks_ask,
                                               heat_ask,     backups_ask,  damage_ask, restores_ask,
-                                              scaling_ask,  plan_ask };
+                                              scaling_ask,  plan_ask,     views_ask };
     struct ch_gather gather;
 
     ch_gather_init(&gather, "evidence");

@@ -40,6 +40,7 @@ enum console__figure {
     COMMITS,
     CONFLICTS,
     APPLIED_ROWS, /* of a process */
+    VIEWS,
     FIGURES
 };
 struct console__reading {
@@ -86,6 +87,8 @@ struct console__evidence {
     const CONSOLE_PB(Scaling) * shards; /* see shards.h for both */
     const char *scaling;
     bool txservers_fixed; /* an operator has set their number */
+    CONSOLE_PB(ListViewsReply) * views;
+    const char *views_unread; /* why */
 };
 
 /* Pure. The verdict borrows texts from the evidence. */

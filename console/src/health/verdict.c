@@ -116,6 +116,7 @@ CONSOLE_PB(Status) * console__judge(const struct console__evidence *seen, struct
         console__judge_space(v);
         console__judge_damage(v);
         console__judge_work(v);
+        console__judge_views(v);
         console__judge_load(v);
     }
     worst_first(status->messages, status->n_messages);

@@ -43,6 +43,7 @@ void console__judge_parts(struct verdict *v);   /* parts.c: machines, tasks, gro
 void console__judge_space(struct verdict *v);   /* space.c: disks and memory, now and later */
 void console__judge_damage(struct verdict *v);  /* damage.c: what a recovery has lost */
 void console__judge_work(struct verdict *v);    /* work.c: troubles, index builds, backups */
+void console__judge_views(struct verdict *v);   /* views.c: materialized views */
 void console__judge_load(struct verdict *v);    /* load.c: slow disks, keys, projects, CPU */
 void console__judge_threads(struct verdict *v); /* threads.c, for load.c: the limiting thread */
 

@@ -37,6 +37,7 @@ static const ch_time QUERY_PATIENCE = 20 * CH_S;
     X(data, BrowseRows, console_browse_rows)                 \
     X(data, RunSql, console_run_sql)                         \
     X(data, GetTableStats, console_get_table_stats)          \
+    X(data, ListViews, console_list_views)                   \
     X(usage, GetUsage, console_get_usage)                    \
     X(operations, ListOperations, console_list_operations)   \
     X(operations, CancelOperation, console_cancel_operation) \

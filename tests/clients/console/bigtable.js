@@ -4,7 +4,7 @@ const { assert, check, range } = require('../check');
 const { address } = require('./browser');
 
 process.env.BIGTABLE_EMULATOR_HOST = new URL(address('bigtable')).host;
-const { call } = require('../bigtable/api');
+const { call, operate } = require('../bigtable/api');
 
 const instance = 'projects/shop/instances/main', table = `${instance}/tables/orders`, odd = `${instance}/tables/odd.bytes`;
 const EVIL = '<img src=x onerror=alert(1)>', EVERY_BYTE = Buffer.from(range(256));
@@ -81,6 +81,7 @@ async function rowsPage({ page, at, audit, button, shows, panel }) {
   const keys = () => panel('Row').locator('td:first-child a').allTextContents();
   await at('/data/tables', 'a table shows its families and leads to its rows, whose numbers and aggregates are readable, with versions and by family', async () => {
     await shows('shop / main / orders', /item[\d.]+ KiB24502023-11-14 22:13:202023-11-16 22:13:20.246.*about 121 rows/);
+    assert.strictEqual(await panel('Materialized views').count(), 0);
     await audit();
     await panel('shop / main / orders').getByText('Browse rows').click();
     await find('Exact key', 'article#tea');
@@ -159,10 +160,27 @@ async function sqlPage({ page, at, audit, button, shows, panel }) {
   }, /status of 400/);
 }
 
+async function viewsPanel({ page, at, audit, shows, panel }) {
+  const query = "SELECT DIV(7, IF(STARTS_WITH(_key, '<'), 0, 1)) AS seven, COUNT(*) AS n FROM `odd.bytes` GROUP BY seven";
+  const { name } = await operate('CreateMaterializedView', { parent: instance, materialized_view_id: 'counted', materialized_view: { query } });
+  await at('/data/tables', 'a materialized view shows its lag, and leads to its failed rows and to its results', async () => {
+    await shows('Materialized views', /shop \/ main \/ countedodd.bytesready(0|[\d.]+ .?s)1.*<img src=x.*zero/);
+    await page.locator('[data-finding=view_rows_failed]').waitFor();
+    await audit();
+    await panel('Materialized views').getByRole('link', { name: EVIL }).click();
+    await shows('Row', `Timestamp${EVIL}`);
+    await page.goBack();
+    await panel('Materialized views').getByRole('link', { name: 'counted' }).click();
+    await shows('Results', /sevenINT64nINT6477$/);
+  });
+  await call('DeleteMaterializedView', { name });
+}
+
 // `tools` has the page and the helpers of pages.js.
 module.exports = async tools => {
   await fill();
   await methods();
   await rowsPage(tools);
   await sqlPage(tools);
+  await viewsPanel(tools);
 };

@@ -165,6 +165,8 @@ tests:
       - { series: 'strata_tabletmaster_damaged_ranges{cell="good"}', values: 2x60 0x10 }
       - { series: 'strata_backup_failures{cell="bad"}', values: 2x70 }
       - { series: 'strata_backup_failures{cell="good"}', values: 0x40 1x30 }
+      - { series: 'strata_tablet_view_lag_milliseconds{cell="bad"}', values: 0+60000x70 }
+      - { series: 'strata_tablet_view_lag_milliseconds{cell="good"}', values: 50000x60 300000x10 }
     promql_expr_test:
       - expr: *firing
         eval_time: 65m
@@ -175,3 +177,4 @@ tests:
           - { labels: '{alertname="StrataDamagedData", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataDamagedRanges", cell="bad"}', value: 1 }
           - { labels: '{alertname="StrataBackupFails", cell="bad"}', value: 1 }
+          - { labels: '{alertname="StrataViewBehind", cell="bad"}', value: 1 }

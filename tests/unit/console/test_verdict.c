@@ -477,3 +477,38 @@ Test(verdict, an_operation_that_waits_for_minutes_is_a_warning)
     EXPECT(WELL " operation_waiting");
     cr_assert(is(status->messages[0]->cause, "it is waiting for its bucket"));
 }
+
+Test(verdict, a_view_that_is_behind_or_stuck_warns_and_none_makes_the_cluster_ill)
+{
+    static const struct {
+        const char *view, *verdict;
+        bool warns;
+    } cases[] = {
+        { "'lagSeconds':59", WELL },
+        { "'lagSeconds':9,'problem':'a tablet moves'", WELL },
+        { "'lagSeconds':1,'filling':true,'failedRows':2", WELL " view_filling view_rows_failed" },
+        { "'lagSeconds':86400", WELL " view_behind", true },
+        { "'lagSeconds':10,'filling':true,'problem':'no space'", WELL " view_stuck", true },
+        { "'problem':'no answer'", WELL " view_stuck", true },
+    };
+
+    well_cell(3);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        seen.views = PARSE(console__v1__list_views_reply, "{'views':[{%s}]}", cases[i].view);
+        EXPECT(cases[i].verdict);
+        cr_assert(is(status->summary, "Cluster c is healthy.") != cases[i].warns);
+        cr_assert(status->n_views == 1);
+    }
+    seen.troubles[2] = NULL;
+    EXPECT("healthy, machine_silent: machine_silent+2");
+}
+
+Test(verdict, only_a_cluster_with_views_misses_their_states)
+{
+    well_cell(3);
+    seen.views_unread = "no answer";
+    struct console__reading *views = figure(VIEWS, "", 0);
+    EXPECT(WELL);
+    views->value = 1;
+    EXPECT(WELL " views_unread");
+}

@@ -39,12 +39,25 @@ export type FamilyStats = {
   newest?: string;
 };
 
+export type ViewFailure = { key?: string; error: string; group?: boolean };
+export type View = {
+  name: string;
+  table: string;
+  lagSeconds?: number;
+  filling?: boolean;
+  filledRows?: number;
+  failedRows?: number;
+  failures?: ViewFailure[];
+  problem?: string;
+};
+
 const own = (name: string) => `strata.console.v1.Data/${name}`;
 export const FindTables: Method<object, { names?: string[]; truncated?: boolean }> = own('FindTables');
 export const BrowseRows: Method<Selection, { families?: string[]; rows?: Row[]; nextStart?: string }> =
   own('BrowseRows');
 export const GetTableStats: Method<{ table: string }, { rows?: number; families?: FamilyStats[]; rough?: boolean }> =
   own('GetTableStats');
+export const ListViews: Method<object, { views?: View[] }> = own('ListViews');
 export const RunSql: Method<{ instance: string; query: string; offset: number }, SqlResults> = own('RunSql');
 
 /** Of "projects/P/instances/I", or of a table's name. */

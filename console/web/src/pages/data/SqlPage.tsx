@@ -59,8 +59,8 @@ function QueryBox({ instance, first, run }: { instance: string; first: string; r
       title="Query"
       about={
         <>
-          GoogleSQL on the tables of <Plain is="id">{shortName(instance)}</Plain>, such as SELECT _key, f['name'] FROM
-          t. Enter runs it, and Shift+Enter begins a new line.
+          GoogleSQL on the tables and views of <Plain is="id">{shortName(instance)}</Plain>, such as SELECT _key,
+          f['name'] FROM t. Enter runs it, and Shift+Enter begins a new line.
         </>
       }
     >

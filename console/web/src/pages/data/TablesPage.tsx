@@ -12,6 +12,7 @@ import { type Column, numbers, Pager, Rows } from '@/parts/Rows';
 import { withQuery } from '@/paths';
 import { TABS } from './DataPage';
 import { Families } from './Families';
+import { Views } from './Views';
 
 const bound = (row: string | undefined, otherwise: string) =>
   row ? <code>{row}</code> : <span className="quiet">{otherwise}</span>;
@@ -44,6 +45,7 @@ export function TablesPage() {
   const page = useAsk(ListTables, { pageToken: trail.at(-1) }, 10);
   return (
     <Page title="Data" tabs={TABS} tools={<Pager trail={trail} next={page.data?.nextPageToken} onChange={setTrail} />}>
+      <Views />
       <Answer to={page}>
         {({ tables }) =>
           tables?.map(table => <Tablets key={table.name} {...table} />) ?? <Empty>There are no tables.</Empty>
