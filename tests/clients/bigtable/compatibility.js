@@ -15,6 +15,8 @@ const set = (column, value, timestamp_micros = 1000) => ({ set_cell: { family_na
 const write = (key, mutation, where = { table_name: table }) => call('MutateRow', { ...where, row_key: B(key), mutations: [mutation] });
 const create = (table_id, fields, splits = []) =>
   call('CreateTable', { parent: instance, table_id, table: { column_families: { f: {} }, ...fields }, initial_splits: splits.map(key => ({ key: B(key) })) });
+const view = `${instance}/materializedViews/m`;
+const materialize = (query, materialized_view_id = 'm') => operate('CreateMaterializedView', { parent: instance, materialized_view_id, materialized_view: { query } });
 const modify = modification => call('ModifyColumnFamilies', { name: table, modifications: [modification] });
 const chain = (...filters) => ({ chain: { filters } }), interleave = (...filters) => ({ interleave: { filters } });
 
@@ -87,7 +89,6 @@ const sections = {
       await refuses(10, /etag/, () => call('DeleteLogicalView', { name, etag }));
       await deletes('LogicalView', name);
     }],
-    ['UNIMPLEMENTED.', () => allRefuse(/MaterializedView/, /views are not supported/, { parent: instance, name: instance }), 'has continuous materialized views'],
   ],
   Tables: [
     ['Tables have families, initial splits and deletion protection, which also covers the families.', async () => {
@@ -250,6 +251,32 @@ const sections = {
       const records = await call('ReadChangeStream', { table_name, partition, start_time: time(start), end_time: time(Date.now() + 1) });
       same(records.filter(record => record.data_change).map(record => record.data_change.row_key), [B('k')]);
       await operate('UpdateTable', { table: { name: table_name }, ...mask('change_stream_config') });
+    }],
+  ],
+  'Materialized views': [
+    ['A [materialized view](../guide/materialized-views.md) is an index or an aggregate of one table. The operation that creates it ends when it is filled.', async () => {
+      same((await materialize("SELECT f['x'] AS _key, MAX(_key) AS id FROM t GROUP BY 1")).name, view);
+      same(ids((await call('ListMaterializedViews', { parent: instance })).materialized_views), ['m']);
+    }],
+    ['Its query must select each key of its GROUP BY or ORDER BY. An index must also order by the table\'s unmodified `_key`.', async () => {
+      for (const [query, text] of [['SELECT _key FROM t', /GROUP BY/], ["SELECT COUNT(*) AS n FROM t GROUP BY f['x']", /select/i],
+        ["SELECT _key AS id FROM t ORDER BY f['x'], id", /select/i], ["SELECT f['x'] AS x FROM t ORDER BY x", /_key/]])
+        await refuses(3, text, () => materialize(query, 'bad'));
+    }],
+    ['A view is read like a table. Each of its rows also has an empty cell in the family `default`.', async () => {
+      same(await read({ table_name: '', materialized_view_name: view, filter: { family_name_regex_filter: 'default' } }), '1= 1=a 2= 2=b 3= 3=c');
+      same(String((await call('SampleRowKeys', { materialized_view_name: view })).pop().row_key || ''), '');
+      assert((await call('ExecuteQuery', { instance_name: instance, query: 'SELECT STRING_AGG(id) FROM m' }))[1].results.proto_rows_batch.batch_data.includes('a,b,c'));
+    }],
+    ['Only a view\'s deletion protection can be updated. A table cannot be deleted before its views.', async () => {
+      const update = fields => operate('UpdateMaterializedView', { materialized_view: { name: view, ...fields }, ...mask(...Object.keys(fields)) });
+      await refuses(3, /query/, () => update({ query: 'SELECT _key, COUNT(*) AS n FROM t GROUP BY 1' }));
+      await refuses(9, /view/, () => call('DeleteTable', { name: table }));
+      await update({ deletion_protection: true });
+      same((await (await fetch(`http://${process.env.BIGTABLE_EMULATOR_HOST}/v2/${view}`)).json()).deletionProtection, true);
+      await refuses(9, /protect/, () => call('DeleteMaterializedView', { name: view }));
+      await update({ deletion_protection: false });
+      await deletes('MaterializedView', view);
     }],
   ],
   'Further calls of the HBase adapter': [

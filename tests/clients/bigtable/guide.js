@@ -1,4 +1,4 @@
-// The programs of docs/guide/bigtable.md must print what the page shows, because readers paste
+// The programs of the Bigtable guides must print what their pages show, because readers paste
 // them. ../bigtable_cells.js runs them on its cluster.
 const { execFile } = require('child_process');
 const fs = require('fs');
@@ -8,32 +8,41 @@ const { format, promisify } = require('util');
 const { assert, check } = require('../check');
 const { sectionsOf, stepsOf } = require('../transcript');
 
-const EXAMPLES = ['Aggregates', 'Authorized views', 'Change streams'];
-const PROGRAM = /Save this as `([^`]+)`:\n\n```js\n(.*?)^```$/ms;
+const EXAMPLES = {
+  'bigtable.md': ['Aggregates', 'Authorized views', 'Change streams'],
+  'materialized-views.md': ['An index', 'An aggregate'],
+};
+const PROGRAM = /Save this as `([^`]+)`:\n\n```(?:js|sql)\n(.*?)^```$/ms;
 
 // A program runs in this process, because loading Google's client again would take a second.
 async function outputOf(command, cwd) {
-  const program = /^node (\S+)$/.exec(command)?.[1];
-  if (!program) {
+  const words = command.split(' ');
+  if (words[0] !== 'node') {
     const line = `strata() { "$STRATA" "$@" 2>&1; }; ${command}`;
     return (await promisify(execFile)('bash', ['-c', line], { cwd })).stdout;
   }
-  const { log } = console;
+  const { log } = console, { argv } = process, before = process.cwd();
   let output = '';
   console.log = (...values) => { output += `${format(...values)}\n`; };
-  await import(path.join(cwd, program)).finally(() => { console.log = log; });
+  process.argv = words;
+  process.chdir(cwd);
+  // A module runs once for each URL.
+  await import(`${path.join(cwd, words[1])}?${words.slice(2)}`).finally(() => {
+    console.log = log;
+    process.argv = argv;
+    process.chdir(before);
+  });
   return output;
 }
 
-async function follow(cwd) {
-  const sections = sectionsOf('bigtable.md');
+async function follow(page, cwd) {
+  const sections = sectionsOf(page);
 
-  fs.symlinkSync(path.join(__dirname, '../node_modules'), `${cwd}/node_modules`);
-  for (const title of ['Set up the examples', ...EXAMPLES]) {
+  for (const title of ['Set up the examples', ...EXAMPLES[page]]) {
     const [, name, program] = PROGRAM.exec(sections[title]);
     fs.writeFileSync(path.join(cwd, name), program);
   }
-  for (const title of EXAMPLES)
+  for (const title of EXAMPLES[page])
     await check(`the guide's example: ${title}`, async () => {
       for (const { command, output } of stepsOf(sections[title]))
         assert.strictEqual(await outputOf(command, cwd), output);
@@ -42,5 +51,10 @@ async function follow(cwd) {
 
 module.exports = async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-guide-'));
-  await follow(directory).finally(() => fs.rmSync(directory, { recursive: true }));
+  try {
+    fs.symlinkSync(path.join(__dirname, '../node_modules'), `${directory}/node_modules`);
+    for (const page of Object.keys(EXAMPLES)) await follow(page, directory);
+  } finally {
+    fs.rmSync(directory, { recursive: true });
+  }
 };

@@ -53,7 +53,7 @@ async function command() {
 }
 
 async function main() {
-  await table.create({ families: ['f'], splits: ['t1', 't2'] });
+  await table.create({ families: ['f'], splits: [Buffer.from('t1'), Buffer.from('t2')] }); // the client takes a string for base64
   await table.insert(towns.map(({ key, land, people }) => ({ key, data: { f: { land, people, text: { value: 'x'.repeat(1000), timestamp: new Date(5) } } } })));
 
   await check('conditions, groups and order agree with the data', async () => {
@@ -127,6 +127,7 @@ async function main() {
   });
 
   await command();
+  await require('./views')(strata);
 
   await check('endless queries share a bounded memory, let others run, and end with their calls', async () => {
     const million = 'UNNEST(GENERATE_ARRAY(1, 1000000))', stop = new AbortController();

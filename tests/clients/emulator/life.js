@@ -105,6 +105,8 @@ async function temporary() {
     assert.deepStrictEqual(await notesOf(datastoreAt(run.datastore)), ['loaded']);
     await useBigtable(run.bigtable);
   });
+  process.env.BIGTABLE_EMULATOR_HOST = run.bigtable;
+  await require('../bigtable/views')(async (...args) => (await command(...args)).stdout);
   await check('writes that are larger than its journal succeed', async () => {
     const datastore = datastoreAt(run.datastore), blob = randomBytes(1_000_000);
     const keys = Array.from({ length: 10 }, (_, i) => datastore.key(['Large', i + 1]));
