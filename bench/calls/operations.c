@@ -243,6 +243,15 @@ static void *write_request(struct pattern *self)
     return request;
 }
 
+/* Unlike a write, it changes the row's value, so a later read would fail its check. */
+static void *change_request(struct pattern *self)
+{
+    BT(MutateRowRequest) *request = write_request(self);
+    request->mutations[0]->set_cell->value = ch_data_str(
+        base_arena_printf(self->arena, "%-*s", (int)self->options->value_bytes, RANDOM));
+    return request;
+}
+
 static void *fill_rows_request(struct pattern *self)
 {
     BT(MutateRowsRequest) *request = table_request(self, BT_METHOD(MUTATE_ROWS));
@@ -275,6 +284,7 @@ static const struct operation OPERATIONS[] = {
     { "read", read_request, read_count, 1, RANDOM_ROWS },
     { "scan", scan_request, scan_count, SCAN_ROWS, RANDOM_ROWS },
     { "write", write_request, any_reply, 1, RANDOM_ROWS },
+    { "change", change_request, any_reply, 1, RANDOM_ROWS },
     { NULL },
 };
 
