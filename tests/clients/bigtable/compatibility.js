@@ -258,10 +258,13 @@ const sections = {
       same((await materialize("SELECT f['x'] AS _key, MAX(_key) AS id FROM t GROUP BY 1")).name, view);
       same(ids((await call('ListMaterializedViews', { parent: instance })).materialized_views), ['m']);
     }],
-    ['Its query must select each key of its GROUP BY or ORDER BY. An index must also order by the table\'s unmodified `_key`.', async () => {
+    ['Its query must select each key of its GROUP BY or ORDER BY. An index must also order by the table\'s unmodified `_key`, unless the table has a row key schema.', async () => {
       for (const [query, text] of [['SELECT _key FROM t', /GROUP BY/], ["SELECT COUNT(*) AS n FROM t GROUP BY f['x']", /select/i],
         ["SELECT _key AS id FROM t ORDER BY f['x'], id", /select/i], ["SELECT f['x'] AS x FROM t ORDER BY x", /_key/]])
         await refuses(3, text, () => materialize(query, 'bad'));
+      const { name } = await create('fields', { row_key_schema: { fields: [{ field_name: 'id', type: { bytes_type: {} } }], encoding: { singleton: {} } } });
+      await deletes('MaterializedView', (await materialize("SELECT f['x'] AS x FROM fields ORDER BY x", 'by_x')).name);
+      await call('DeleteTable', { name });
     }],
     ['A view is read like a table. Each of its rows also has an empty cell in the family `default`.', async () => {
       same(await read({ table_name: '', materialized_view_name: view, filter: { family_name_regex_filter: 'default' } }), '1= 1=a 2= 2=b 3= 3=c');
