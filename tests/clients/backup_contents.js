@@ -10,7 +10,7 @@ const serveS3 = require('./s3');
 
 const dir = process.env.STRATA_DIR, scratch = path.join(dir, 'scratch'), target = path.join(scratch, 'target');
 const B = Buffer.from, INSTANCE = 'projects/shop/instances/things', TABLE = `${INSTANCE}/tables/events`, VIEW = `${TABLE}/authorizedViews/eu`;
-const LOGICAL = `${INSTANCE}/logicalViews/`;
+const LOGICAL = `${INSTANCE}/logicalViews/`, TOTALS = `${INSTANCE}/materializedViews/totals`;
 const policyOf = role => ({ bindings: [{ role, members: ['user:anna@example.com'] }] });
 const run = (program, ...args) => spawnSync(program, args, { encoding: 'utf8' });
 let call;
@@ -38,6 +38,13 @@ async function rebuild() {
 }
 
 const write = key => call('MutateRow', { table_name: TABLE, row_key: B(key), mutations: [{ set_cell: { family_name: 'hot', column_qualifier: B('q'), value: B('v') } }] });
+const materialize = (materialized_view_id, family = 'hot', table = 'events') => call('CreateMaterializedView',
+  { parent: INSTANCE, materialized_view_id, materialized_view: { query: `SELECT ${family}['q'] AS q, COUNT(*) AS n FROM ${table} GROUP BY q` } });
+// The first answer of a view must have all restored rows.
+async function total(materialized_view_name = TOTALS) {
+  const replies = await until(() => call('ReadRows', { materialized_view_name }).catch(error => assert.strictEqual(error.code, 9, error)));
+  return Number(replies.at(-1).chunks.at(-1).value.readBigInt64BE());
+}
 const iam = resource => call('BigtableTableAdmin.GetIamPolicy', { resource });
 const prices = currency => {
   fs.writeFileSync(`${scratch}/prices.json`, JSON.stringify({ currency, prices: [{ measure: 'writes', price: 2, per: 1 }] }));
@@ -57,7 +64,8 @@ async function everything() {
     profiles: await call('ListAppProfiles', { parent: INSTANCE }),
     views: await call('ListAuthorizedViews', { parent: TABLE, view: 'FULL' }),
     logicalViews: await call('ListLogicalViews', { parent: 'projects/shop/instances/-' }),
-    policies: await Promise.all([INSTANCE, `${LOGICAL}a`, TABLE, VIEW].map(iam)),
+    materializedViews: (await call('ListMaterializedViews', { parent: INSTANCE })).materialized_views.map(view => ({ ...view, etag: null })),
+    policies: await Promise.all([INSTANCE, `${LOGICAL}a`, TOTALS, TABLE, VIEW].map(iam)),
     quotas: await limits(),
     prices: await strata('prices'),
   };
@@ -76,10 +84,11 @@ async function fill() {
   await call('CreateAppProfile', { parent: INSTANCE, app_profile_id: 'batch', app_profile: { description: 'nightly', single_cluster_routing: { cluster_id: 'cluster2' } } });
   await call('CreateTable', { parent: INSTANCE, table_id: 'events', table: { column_families: { hot: {}, cold: {} } } });
   await call('CreateAuthorizedView', { parent: TABLE, authorized_view_id: 'eu', authorized_view: { subset_view: { row_prefixes: [B('eu')] } } });
+  await materialize('totals');
   // Each view reads one that is listed after it. The last is in an instance that was never created.
-  for (const [parent, logical_view_id, from] of [[INSTANCE, 'c', 'events'], [INSTANCE, 'b', 'c'], [INSTANCE, 'a', 'b'], [`${INSTANCE}2`, 'one', '(SELECT 1 AS n)']])
+  for (const [parent, logical_view_id, from] of [[INSTANCE, 'c', 'totals'], [INSTANCE, 'b', 'c'], [INSTANCE, 'a', 'b'], [`${INSTANCE}2`, 'one', '(SELECT 1 AS n)']])
     await call('CreateLogicalView', { parent, logical_view_id, logical_view: { query: `SELECT * FROM ${from}` } });
-  for (const [i, resource] of [INSTANCE, TABLE, VIEW, `${LOGICAL}a`].entries()) await call('BigtableTableAdmin.SetIamPolicy', { resource, policy: policyOf(`roles/r${i}`) });
+  for (const [i, resource] of [INSTANCE, TABLE, VIEW, `${LOGICAL}a`, TOTALS].entries()) await call('BigtableTableAdmin.SetIamPolicy', { resource, policy: policyOf(`roles/r${i}`) });
   await strata('table', 'locality', TABLE, 'hot', 'memory');
   for (const key of ['eu1', 'eu2', 'us1']) await write(key);
   await strata('put', 'Task/1', '{"text": "milk"}', '--project', 'blog');
@@ -98,7 +107,8 @@ async function main() {
   Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'me', AWS_SECRET_ACCESS_KEY: 'PLANTED-KEY', AWS_REGION: 'here-1', AWS_ENDPOINT_URL: `http://127.0.0.1:${(await serveS3('vault', 'PLANTED-KEY')).port}` });
   await strata('backup', 'schedule', 's3://vault/one');
   const late = await backUp();
-  const removeData = () => Promise.all([call('DeleteTable', { name: TABLE }), strata('database', 'delete', '(default)', '--project', 'blog', '--yes')]);
+  const removeTable = () => call('DeleteMaterializedView', { name: TOTALS }).catch(error => assert.strictEqual(error.code, 5, error)).then(() => call('DeleteTable', { name: TABLE }));
+  const removeData = () => Promise.all([removeTable(), strata('database', 'delete', '(default)', '--project', 'blog', '--yes')]);
 
   await check('a backup has no credential', () => {
     assert.match(contents(target), /quotas\/shop\/writes_per_second/);
@@ -110,25 +120,40 @@ async function main() {
     assert.deepStrictEqual(await everything(), before);
     assert.strictEqual(await writesBilled(), 4);
   });
+  await check("a table's own backup has its materialized views, which keep it from being discarded", async () => {
+    await assert.rejects(strata('table', 'discard', 'events', '--yes'), /totals/);
+    await strata('backup', 'create', `${scratch}/table`, '--table', TABLE);
+    await removeTable();
+    await strata('backup', 'restore', `${scratch}/table`);
+    assert.strictEqual(await total(), 4);
+    assert.match(await strata('check', '--project', 'shop'), /^checked 1 table with 4 rows.*\nnothing is wrong/);
+  });
 
   await rebuild();
   await check('--database brings no resource, and --table only its own, under the new name', async () => {
     assert.strictEqual(restore(late, '--database', 'projects/blog/databases/(default)', '--as', 'projects/other/databases/copy'), '');
     const copy = 'projects/other/instances/i/tables/copy';
-    restore(late, '--table', TABLE, '--as', copy);
+    assert.match(restore(late, '--table', TABLE, '--as', copy), /materializedViews\/totals was not restored: its query names the table's old ID/);
+    const [namesake, view] = ['tables/events', 'materializedViews/totals'].map(name => `projects/other/instances/i/${name}`);
+    restore(late, '--table', TABLE, '--as', namesake);
+    assert.deepStrictEqual([await total(view), await iam(view)], [4, before.policies[2]]);
     assert.deepStrictEqual((await call('GetAuthorizedView', { name: `${copy}/authorizedViews/eu` })).subset_view, before.views.authorized_views[0].subset_view);
-    assert.deepStrictEqual(await Promise.all([copy, `${copy}/authorizedViews/eu`].map(iam)), before.policies.slice(2));
+    assert.deepStrictEqual(await Promise.all([copy, `${copy}/authorizedViews/eu`].map(iam)), before.policies.slice(3));
     await strata('backup', 'create', `${scratch}/copy`, '--table', copy); // no other call shows a locality group
     assert(contents(`${scratch}/copy`).includes(`${copy}/columnFamilies/hot\x1a\x01\x02`));
     assert.deepStrictEqual([(await call('ListInstances', { parent: 'projects/shop' })).instances, await limits(), await writesBilled()], [[], undefined, 0]);
-    await call('DeleteTable', { name: copy });
+    assert.doesNotMatch(contents(`${scratch}/copy`), /totals/);
+    await call('DeleteMaterializedView', { name: view });
+    for (const name of [copy, namesake]) await call('DeleteTable', { name });
     await strata('database', 'delete', 'copy', '--project', 'other', '--yes');
   });
   await check('a new cluster gets everything back, also when the restore is resumed, and adds its own usage', async () => {
     const killed = spawn(process.env.STRATA, ['backup', 'restore', target, early, '--rate', '1'], { stdio: 'ignore' });
     await until(writesBilled);
     await once(killed.kill('SIGKILL') && killed, 'exit');
+    await assert.rejects(call('GetMaterializedView', { name: TOTALS }), { code: 5 });
     assert.doesNotMatch(restore(early, '--resume'), /warning/);
+    assert.strictEqual(await total(), 3);
     assert.deepStrictEqual(await everything(), before);
     assert.match(await strata('get', 'Task/1', '--project', 'blog'), /milk/);
     assert.match(await strata('backup', 'schedule'), /no backups are scheduled/);
@@ -170,6 +195,20 @@ async function main() {
     assert.match(run(process.env.STRATA, 'backup', 'restore', target, name).stderr, /a logical view has the ID of .*events. Nothing was written/);
     await call('DeleteLogicalView', { name: `${LOGICAL}events` });
     assert.deepStrictEqual([...restore(name).matchAll(/warning: (.*) was not restored: its query is "SELECT \* FROM gone".*Table not found/g)].map(found => found[1]), [`${LOGICAL}orphan`]);
+  });
+  await check('the same holds for a materialized view, and for one without its family', async () => {
+    const drop = id => call('DeleteMaterializedView', { name: `${INSTANCE}/materializedViews/${id}` });
+    await materialize('stale', 'cold');
+    await call('ModifyColumnFamilies', { name: TABLE, modifications: [{ id: 'cold', drop: true }] });
+    const name = await backUp();
+    await drop('stale');
+    await removeData();
+    await call('CreateTable', { parent: INSTANCE, table_id: 'other', table: { column_families: { hot: {} } } });
+    await materialize('events', 'hot', 'other');
+    assert.match(run(process.env.STRATA, 'backup', 'restore', target, name).stderr, /a materialized view has the ID of .*events. Nothing was written/);
+    await drop('events');
+    assert.match(restore(name), /materializedViews\/stale was not restored: its query is "SELECT cold/);
+    assert.strictEqual(await total(), 3);
   });
   if (process.env.OLD_STRATA) await check('version 1.1.0 restores the rows, deletes no chunk in use, and its backups restore', async () => {
     const old = (...args) => { const { status, stderr } = run(process.env.OLD_STRATA, 'backup', ...args); assert.strictEqual(status, 0, stderr); };

@@ -141,7 +141,8 @@ struct bak_restore {
  * nothing was written. Until it has succeeded, backups leave them out, the databases refuse
  * clients' writes, and nobody else should write to the tables.
  *
- * A table comes with its authorized views, policies and locality groups. A whole restore also adds
+ * A table comes with its authorized views, policies and locality groups. If it keeps its ID, its
+ * materialized views come too, and their fills may outlast the call. A whole restore also adds
  * Bigtable's instances, logical views, quotas, prices and usage records. The cell keeps those of
  * these *resources* that it has already, and `note` is told of each that differs or is
  * refused. */

@@ -11,6 +11,8 @@
 #define INSTANCE_ADMIN (&google__bigtable__admin__v2__bigtable_instance_admin__service)
 #define TABLE_ADMIN (&google__bigtable__admin__v2__bigtable_table_admin__service)
 #define FAMILIES "/columnFamilies/"
+#define MATERIALIZED_VIEWS "/materializedViews/"
+#define ALL_INSTANCES BASE_BYTES_LIT("projects/-/instances/-")
 
 enum { QUERY_SHOWN = 64 << 10 };
 
@@ -26,7 +28,40 @@ static const struct standard {
     [BAK__KIND(APP_PROFILE)] = { INSTANCE_ADMIN, "AppProfile", "app_profile" },
     [BAK__KIND(AUTHORIZED_VIEW)] = { TABLE_ADMIN, "AuthorizedView", "authorized_view" },
     [BAK__KIND(LOGICAL_VIEW)] = { INSTANCE_ADMIN, "LogicalView", "logical_view" },
+    [BAK__KIND(MATERIALIZED_VIEW)] = { INSTANCE_ADMIN, "MaterializedView", "materialized_view" },
 };
+
+/* ---- names ---- */
+
+struct name {
+    struct base_bytes parent, id;
+};
+
+/* Splits "PARENT/COLLECTION/ID". The servers check the pieces. */
+static struct name name_split(ProtobufCBinaryData name)
+{
+    const uint8_t *last = name.len ? memrchr(name.data, '/', name.len) : NULL;
+    const uint8_t *before = last ? memrchr(name.data, '/', (size_t)(last - name.data)) : NULL;
+    if (!before)
+        return (struct name){ 0 };
+    return (struct name){ base_bytes(name.data, (size_t)(before - name.data)),
+                          base_bytes(last + 1, name.len - (size_t)(last + 1 - name.data)) };
+}
+
+static struct base_bytes name_join(struct bak__resources *r, struct base_bytes parent,
+                                   const char *collection, struct base_bytes id)
+{
+    return base_bytes_str(
+        base_arena_printf(r->arena, "%.*s%s%.*s", BASE_FMT(parent), collection, BASE_FMT(id)));
+}
+
+struct base_bytes bak__materialized_name(struct bak__resources *r, struct base_bytes stored)
+{
+    struct name view = name_split(ch_data_of(stored));
+    if (!base_bytes_eq(stored, name_join(r, view.parent, MATERIALIZED_VIEWS, view.id)))
+        return BASE_BYTES_EMPTY;
+    return name_join(r, name_split(ch_data_of(view.parent)).parent, MATERIALIZED_VIEWS, view.id);
+}
 
 /* ---- methods and fields by name ---- */
 
@@ -105,14 +140,31 @@ static struct base_status unless_gone(struct base_status status)
     return base_status_unless(base_status_unless(status, BASE_NOT_FOUND), BASE_UNIMPLEMENTED);
 }
 
-static CH_WAITS struct base_status policy_read(struct bak__resources *r, struct base_bytes name)
+static CH_WAITS struct base_status policy_read(struct bak__resources *r, struct base_bytes name,
+                                               struct base_bytes stored)
 {
     iam_policy *policy;
     struct base_status status = policy_get(r, name, &policy);
     if (!base_failed(status) && !is_empty(policy))
-        bak__resource_add(r, BAK__KIND(POLICY), name,
+        bak__resource_add(r, BAK__KIND(POLICY), stored,
                           ch_proto_bytes(r->arena, portable(&policy->base)));
     return unless_gone(status);
+}
+
+/* A materialized view's name in the manifest. Empty: it is gone, or the backup lacks its table. */
+static CH_WAITS struct base_status name_below_table(struct bak__resources *r,
+                                                    struct base_bytes view,
+                                                    struct base_bytes *stored)
+{
+    struct base_bytes table;
+    struct base_status status =
+        tab_view_source_read(r->env, r->cell->naming, r->cell->name, view,
+                             ch_in(r->env, BAK__RESOURCE_S * CH_S), r->arena, &table);
+    *stored = BASE_BYTES_EMPTY;
+    for (size_t i = 0; !base_failed(status) && i < r->manifest->n_parts; i++)
+        if (base_bytes_eq(ch_bytes_of(r->manifest->parts[i]->name), table))
+            *stored = name_join(r, table, MATERIALIZED_VIEWS, name_split(ch_data_of(view)).id);
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 /* Adds the parent's resources of one kind. Without a page size, our servers list all at once. */
@@ -137,13 +189,18 @@ static CH_WAITS struct base_status list(struct bak__resources *r,
     size_t count = *(size_t *)(void *)((char *)reply + field->quantifier_offset);
     for (size_t i = 0; i < count; i++) {
         struct base_bytes name = ch_bytes_of(*(ProtobufCBinaryData *)member(all[i], "name"));
-        bak__resource_add(r, kind, name, ch_proto_bytes(r->arena, portable(all[i])));
+        struct base_bytes stored = name;
+        if (kind == BAK__KIND(MATERIALIZED_VIEW))
+            BASE_TRY(name_below_table(r, name, &stored));
+        if (!stored.len)
+            continue;
+        bak__resource_add(r, kind, stored, ch_proto_bytes(r->arena, portable(all[i])));
         if (kind == BAK__KIND(INSTANCE)) { /* its first cluster must follow it */
             BASE_TRY(list(r, BAK__KIND(CLUSTER), name));
             BASE_TRY(list(r, BAK__KIND(APP_PROFILE), name));
         }
         if (kind != BAK__KIND(CLUSTER) && kind != BAK__KIND(APP_PROFILE))
-            BASE_TRY(policy_read(r, name));
+            BASE_TRY(policy_read(r, name, stored));
     }
     return BASE_STATUS_OK;
 }
@@ -156,7 +213,7 @@ struct base_status bak__instances_read(struct bak__resources *r)
 /* They may be in instances that were never created. */
 struct base_status bak__logical_views_read(struct bak__resources *r)
 {
-    return list(r, BAK__KIND(LOGICAL_VIEW), BASE_BYTES_LIT("projects/-/instances/-"));
+    return list(r, BAK__KIND(LOGICAL_VIEW), ALL_INSTANCES);
 }
 
 static CH_WAITS struct base_status table_read(struct bak__resources *r, struct base_bytes table,
@@ -166,13 +223,11 @@ static CH_WAITS struct base_status table_read(struct bak__resources *r, struct b
         const Strata__Tablet__V1__SetLocalityRequest *one = &localities->all[i];
         if (base_bytes_eq(ch_bytes_of(one->table), table))
             bak__resource_add(
-                r, BAK__KIND(LOCALITY),
-                base_bytes_str(base_arena_printf(r->arena, "%.*s" FAMILIES "%.*s", BASE_FMT(table),
-                                                 BASE_FMT(ch_bytes_of(one->family)))),
+                r, BAK__KIND(LOCALITY), name_join(r, table, FAMILIES, ch_bytes_of(one->family)),
                 base_bytes_dup(r->arena, base_bytes(&(uint8_t){ (uint8_t)one->locality }, 1)));
     }
     BASE_TRY(list(r, BAK__KIND(AUTHORIZED_VIEW), table));
-    return policy_read(r, table);
+    return policy_read(r, table, table);
 }
 
 struct base_status bak__table_resources_read(struct bak__resources *r)
@@ -189,25 +244,10 @@ struct base_status bak__table_resources_read(struct bak__resources *r)
         first = false;
         BASE_TRY(table_read(r, ch_bytes_of(r->manifest->parts[i]->name), &localities));
     }
-    return BASE_STATUS_OK;
+    return first ? BASE_STATUS_OK : list(r, BAK__KIND(MATERIALIZED_VIEW), ALL_INSTANCES);
 }
 
 /* ---- writing ---- */
-
-struct name {
-    struct base_bytes parent, id;
-};
-
-/* Splits "PARENT/COLLECTION/ID". The servers check the pieces. */
-static struct name name_split(ProtobufCBinaryData name)
-{
-    const uint8_t *last = name.len ? memrchr(name.data, '/', name.len) : NULL;
-    const uint8_t *before = last ? memrchr(name.data, '/', (size_t)(last - name.data)) : NULL;
-    if (!before)
-        return (struct name){ 0 };
-    return (struct name){ base_bytes(name.data, (size_t)(before - name.data)),
-                          base_bytes(last + 1, name.len - (size_t)(last + 1 - name.data)) };
-}
 
 static struct base_status decode(struct bak__resources *r, const ProtobufCMessageDescriptor *type,
                                  const bak__resource *resource, void *message)
@@ -237,30 +277,42 @@ static struct base_status cluster_attach(struct bak__resources *r, const bak__re
     return decode(r, &google__bigtable__admin__v2__cluster__descriptor, cluster, &entry->value);
 }
 
+static CH_WAITS struct base_status standard_get(struct bak__resources *r,
+                                                Strata__Backup__V1__Resource__Kind kind,
+                                                struct base_bytes name, ProtobufCMessage **found)
+{
+    const struct ch_method *get = method_of(
+        standards[kind].service, base_arena_printf(r->arena, "Get%s", standards[kind].noun));
+    ProtobufCMessage *request = request_new(r, get);
+    text_set(request, "name", name);
+    struct base_status status = call(r, get, request, found);
+    if (base_failed(status))
+        *found = NULL;
+    return unless_gone(status);
+}
+
+/* It does not wait for the operation, which lasts as long as a materialized view's fill. */
 static CH_WAITS struct base_status standard_write(struct bak__resources *r,
                                                   const bak__resource *resource,
                                                   const bak__resource *next)
 {
     const struct standard *standard = &standards[resource->kind];
-    const struct ch_method *get =
-        method_of(standard->service, base_arena_printf(r->arena, "Get%s", standard->noun));
     const struct ch_method *create =
         method_of(standard->service, base_arena_printf(r->arena, "Create%s", standard->noun));
     struct name name = name_split(resource->name);
-    ProtobufCMessage *request = request_new(r, get), *wanted, *reply;
-    BASE_TRY(decode(r, get->reply, resource, &wanted));
-    text_set(request, "name", ch_bytes_of(resource->name));
-    struct base_status status = call(r, get, request, &reply);
-    if (status.code != BASE_NOT_FOUND)
-        return base_failed(status) ? status : compare(reply, wanted);
-    base_status_free(&status);
-    request = request_new(r, create);
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(create->request, standard->field);
+    ProtobufCMessage *request = request_new(r, create), *wanted, *reply;
+    BASE_TRY(decode(r, field->descriptor, resource, &wanted));
+    BASE_TRY(standard_get(r, resource->kind, ch_bytes_of(resource->name), &reply));
+    if (reply)
+        return compare(reply, wanted);
     text_set(request, "parent", name.parent);
     text_set(request, base_arena_printf(r->arena, "%s_id", standard->field), name.id);
     *(ProtobufCMessage **)member(request, standard->field) = wanted;
     if (resource->kind == BAK__KIND(INSTANCE))
         BASE_TRY(cluster_attach(r, next, (void *)request));
-    status = call(r, create, request, &reply);
+    struct base_status status = call(r, create, request, &reply);
     ProtobufCBinaryData *query = member(wanted, "query");
     if (!query || !base_failed(status))
         return status;
@@ -300,20 +352,18 @@ static CH_WAITS struct base_status locality_write(struct bak__resources *r,
 
 struct base_status bak__check_no_view(struct bak__resources *r, ProtobufCBinaryData table)
 {
-    Google__Bigtable__Admin__V2__GetLogicalViewRequest request =
-        GOOGLE__BIGTABLE__ADMIN__V2__GET_LOGICAL_VIEW_REQUEST__INIT;
     struct name name = name_split(table);
-    void *reply;
-    request.name = ch_data_str(base_arena_printf(r->arena, "%.*s/logicalViews/%.*s",
-                                                 BASE_FMT(name.parent), BASE_FMT(name.id)));
-    struct base_status status =
-        call(r, method_of(INSTANCE_ADMIN, "GetLogicalView"), &request, &reply);
-    if (base_failed(status))
-        return unless_gone(status);
+    ProtobufCMessage *logical, *materialized;
+    BASE_TRY(standard_get(r, BAK__KIND(LOGICAL_VIEW),
+                          name_join(r, name.parent, "/logicalViews/", name.id), &logical));
+    BASE_TRY(standard_get(r, BAK__KIND(MATERIALIZED_VIEW),
+                          name_join(r, name.parent, MATERIALIZED_VIEWS, name.id), &materialized));
+    if (!logical && !materialized)
+        return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
-                            "a logical view has the ID of %.*s. Nothing was written. Delete the "
+                            "a %s view has the ID of %.*s. Nothing was written. Delete the "
                             "view, or restore the table under another name",
-                            BASE_FMT(ch_bytes_of(table)));
+                            logical ? "logical" : "materialized", BASE_FMT(ch_bytes_of(table)));
 }
 
 struct base_status bak__bigtable_resource_write(struct bak__resources *r,

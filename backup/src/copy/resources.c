@@ -1,8 +1,6 @@
 /* resources.c: see resources.h. Quotas and prices are here; other kinds have their own files. */
 #include "resources.h"
 
-#include <stdlib.h>
-
 #include "chassis/naming.h"
 
 enum { NAME_SHOWN = 300 };
@@ -110,7 +108,8 @@ struct restoring {
     struct bak__resources resources;
     const struct bak_restore *restore;
     bak_part *const *parts;
-    size_t part_count, restored;
+    size_t part_count;
+    struct bak__restored *restored;
     bool last_pass;
 };
 
@@ -149,6 +148,12 @@ static struct base_bytes name_wanted(const struct restoring *w, const bak__resou
     return is_of_table(name) ? BASE_BYTES_EMPTY : name; /* other tables are not ours to change */
 }
 
+static bool changes_table_id(const struct bak_restore *restore)
+{
+    const char *id = restore->options.table ? strrchr(restore->options.table, '/') : NULL;
+    return restore->as && id && strcmp(id, strrchr(restore->as, '/')) != 0;
+}
+
 /* Trying again would not help, and one resource must not keep the data from being restored. */
 static bool is_refusal(const struct base_status *status)
 {
@@ -161,19 +166,29 @@ static bool is_refusal(const struct base_status *status)
 static CH_WAITS struct base_status write_one(struct restoring *w, bak__resource resource,
                                              const bak__resource *next, bool *later)
 {
-    *later = false;
     struct base_arena *arena = w->resources.arena;
     struct base_bytes name = name_wanted(w, &resource);
-    if (!name.len)
+    struct base_bytes view = bak__materialized_name(&w->resources, name);
+    *later = view.len && !w->restored->has_rows;
+    if (!name.len || *later)
         return BASE_STATUS_OK;
+    if (view.len)
+        name = view;
     const char *shown =
         base_arena_printf(arena, "%s%s", resource.kind == BAK__KIND(POLICY) ? "the policy of " : "",
                           base_bytes_show(arena, name, NAME_SHOWN));
+    if (view.len && changes_table_id(w->restore)) {
+        if (resource.kind != BAK__KIND(POLICY))
+            note(w, base_arena_printf(
+                        arena, "warning: %s was not restored: its query names the table's old ID",
+                        shown));
+        return BASE_STATUS_OK;
+    }
     resource.name = ch_data_of(name);
     struct base_status status = resource.kind == BAK__KIND(SETTING)
                                     ? setting_write(&w->resources, &resource)
                                     : bak__bigtable_resource_write(&w->resources, &resource, next);
-    w->restored += !base_failed(status);
+    w->restored->count += !base_failed(status);
     if (status.code == BASE_NOT_FOUND && !w->last_pass)
         *later = true;
     else if (status.code == BASE_ALREADY_EXISTS)
@@ -192,46 +207,45 @@ static CH_WAITS struct base_status write_one(struct restoring *w, bak__resource 
 static CH_WAITS struct base_status write_all(struct restoring *w, const bak_manifest *manifest)
 {
     size_t all = manifest->n_resources;
-    bool *done = base_calloc(all + 1, sizeof(bool));
-    struct base_status status = BASE_STATUS_OK;
-    for (bool again = true; again && !base_failed(status);) {
-        size_t before = w->restored;
+    bool *done = w->restored->done;
+    for (bool again = true; again;) {
+        size_t before = w->restored->count;
         again = false;
-        for (size_t i = 0; i < all && !base_failed(status); i++) {
+        for (size_t i = 0; i < all; i++) {
             bool later = false;
             if (!done[i])
-                status = write_one(w, *manifest->resources[i],
-                                   i + 1 < all ? manifest->resources[i + 1] : NULL, &later);
+                BASE_TRY(write_one(w, *manifest->resources[i],
+                                   i + 1 < all ? manifest->resources[i + 1] : NULL, &later));
             done[i] = !later;
             again |= later;
             base_arena_reset(w->resources.arena);
         }
-        w->last_pass = w->restored == before;
+        w->last_pass = w->restored->count == before;
+        if (w->last_pass && !w->restored->has_rows)
+            break;
     }
-    free(done);
-    return status;
+    return BASE_STATUS_OK;
 }
 
 struct base_status bak__resources_write(struct ch_env *env, const struct bak_cell *cell,
                                         const struct bak_restore *restore,
                                         const bak_manifest *manifest, bak_part *const *parts,
-                                        size_t count)
+                                        size_t count, struct bak__restored *restored)
 {
     struct base_arena arena = { 0 };
-    struct restoring w = { { env, cell, &arena }, restore, parts, count };
-    size_t usage = 0;
+    struct restoring w = { { env, cell, &arena }, restore, parts, count, restored };
     if (restore->options.database)
         return BASE_STATUS_OK;
     struct base_status status = write_all(&w, manifest);
-    if (!base_failed(status) && !restore->options.table)
-        status =
-            base_status_wrap(bak__usage_write(&w.resources, manifest, &usage), "usage records");
-    if (!base_failed(status) && w.restored + usage > 0)
+    if (!base_failed(status) && !restored->has_rows && !restore->options.table)
+        status = base_status_wrap(bak__usage_write(&w.resources, manifest, &restored->usage),
+                                  "usage records");
+    if (!base_failed(status) && restored->has_rows && restored->count + restored->usage > 0)
         note(&w,
              base_arena_printf(&arena,
                                "restored Bigtable resources, quotas and price lists: %zu; usage "
                                "records: %zu",
-                               w.restored, usage));
+                               restored->count, restored->usage));
     base_arena_free(&arena);
     return status;
 }

@@ -16,13 +16,22 @@ typedef Strata__Backup__V1__Resource bak__resource;
 struct base_status bak__resources_read(struct ch_env *env, const struct bak_cell *cell, bool whole,
                                        struct bak__contents *contents,
                                        bak_manifest *manifest) CH_WAITS BASE_MUST_CHECK;
+
+/* How far a restore is with its resources. */
+struct bak__restored {
+    bool *done;    /* for each of the manifest; the caller allocates it */
+    bool has_rows; /* the tables have all their rows */
+    size_t count, usage;
+};
 /* Restores those that `restore` asks for. `parts` are the parts that it writes, under their new
  * names; their tables exist. A resource that the cluster has otherwise, or refuses, is reported to
- * restore->note, and is no failure. */
+ * restore->note, and is no failure. Materialized views, and whatever may need them, are left for a
+ * second call with `has_rows`. So no view can be read before it has all rows of its table. */
 struct base_status bak__resources_write(struct ch_env *env, const struct bak_cell *cell,
                                         const struct bak_restore *restore,
                                         const bak_manifest *manifest, bak_part *const *parts,
-                                        size_t count) CH_WAITS BASE_MUST_CHECK;
+                                        size_t count,
+                                        struct bak__restored *restored) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- for the files of each kind ---- */
 
@@ -38,9 +47,11 @@ void bak__resource_add(struct bak__resources *r, Strata__Backup__V1__Resource__K
                        struct base_bytes name, struct base_bytes value);
 
 /* bigtable.c */
+/* The API's name for a manifest's "TABLE/materializedViews/V". Empty: it is no such name. */
+struct base_bytes bak__materialized_name(struct bak__resources *r, struct base_bytes stored);
 struct base_status bak__instances_read(struct bak__resources *r) CH_WAITS BASE_MUST_CHECK;
 struct base_status bak__logical_views_read(struct bak__resources *r) CH_WAITS BASE_MUST_CHECK;
-/* FAILED_PRECONDITION: the table cannot be created, because a logical view has its ID. */
+/* FAILED_PRECONDITION: the table cannot be created, because a view has its ID. */
 struct base_status bak__check_no_view(struct bak__resources *r,
                                       ProtobufCBinaryData table) CH_WAITS BASE_MUST_CHECK;
 struct base_status bak__table_resources_read(struct bak__resources *r) CH_WAITS BASE_MUST_CHECK;

@@ -241,6 +241,17 @@ static CH_WAITS struct base_status all_begin(struct reading *r)
     return r->count ? BASE_STATUS_OK : nothing_to_resume();
 }
 
+static CH_WAITS struct base_status resources_write(struct reading *r, const bak_manifest *manifest,
+                                                   struct bak__restored *restored)
+{
+    struct base_status status;
+    do
+        status = bak__resources_write(r->work.env, r->cell, r->restore, manifest, r->parts,
+                                      r->count, restored);
+    while (qry_run_retries(&r->work.run, &status, true));
+    return status;
+}
+
 static CH_WAITS struct base_status restore_all(struct reading *r, const bak_manifest *manifest)
 {
     BASE_TRY(choose(r, manifest));
@@ -251,14 +262,14 @@ static CH_WAITS struct base_status restore_all(struct reading *r, const bak_mani
     qry_run_begin(&r->work.run);
     size_t wanted = r->count;
     BASE_TRY(all_begin(r));
-    /* These come before the rows, which then go to their locality groups. */
-    struct base_status status;
-    do
-        status =
-            bak__resources_write(r->work.env, r->cell, r->restore, manifest, r->parts, r->count);
-    while (qry_run_retries(&r->work.run, &status, true));
-    BASE_TRY(status);
+    struct bak__restored restored = { BASE_NEW_ARRAY(&r->work.run.arena, bool,
+                                                     manifest->n_resources) };
+    /* Most come before the rows, which then go to their locality groups. The others come before the
+     * marks are removed, because --resume needs those. */
+    BASE_TRY(resources_write(r, manifest, &restored));
     BASE_TRY(read_parts(r));
+    restored.has_rows = true;
+    BASE_TRY(resources_write(r, manifest, &restored));
     for (size_t i = 0; i < r->count; i++)
         BASE_TRY(base_status_wrap(r->parts[i]->table ? bak__table_finish(&r->tables[i])
                                                      : qry_fill_finish(&r->fills[i]),

@@ -50,3 +50,18 @@ struct base_status tab_table_id_read(struct ch_env *env, struct ch_naming *namin
     base_arena_free(&arena);
     return base_status_unless(status, BASE_NOT_FOUND);
 }
+
+struct base_status tab_view_source_read(struct ch_env *env, struct ch_naming *naming,
+                                        const char *cell, struct base_bytes view, ch_time deadline,
+                                        struct base_arena *arena, struct base_bytes *table)
+{
+    struct tab_metadata *metadata = tab_metadata_new(env, naming, cell);
+    Strata__Tablet__V1__TableMeta *record;
+    struct base_status status = tab_meta_get_table(metadata, view, deadline, arena, &record, NULL);
+    tab_metadata_free(metadata);
+    BASE_TRY(status);
+    if (!record->materialized)
+        return base_status_make(BASE_NOT_FOUND, "%.*s is no materialized view", BASE_FMT(view));
+    *table = ch_bytes_of(record->materialized->source);
+    return BASE_STATUS_OK;
+}
