@@ -25,7 +25,7 @@ const char *copy_bigtable_instance(struct copy *copy);
 struct base_status copy_bigtable_profile_check(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- bigtable_views.c ---- */
-/* Offers copy_schema_step the logical views. The target must have the tables that they read. */
+/* Offers copy_schema_step views of both kinds. The target must have the tables that they read. */
 struct base_status copy_bigtable_views(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- bigtable_changes.c ---- */

@@ -223,10 +223,8 @@ struct base_status copy_bigtable_survey(struct copy *copy)
 {
     struct listing source = { 0 }, target = { 0 };
 
-    copy_omit(
-        copy,
-        "app profiles, IAM policies, backups, materialized views and cells past their GC rule",
-        "do not carry over");
+    copy_omit(copy, "app profiles, IAM policies, backups and cells past their GC rule",
+              "do not carry over");
     for (size_t i = 0; i < copy->name_count; i++) {
         struct listed named = { base_bytes_str(copy->names[i]) };
 

@@ -1,7 +1,10 @@
-/* bigtable_views.c: copies an instance's logical views. See bigtable.h.
+/* bigtable_views.c: copies an instance's materialized and logical views. See bigtable.h.
  *
  * The rows matter more than a view, so a view that cannot be copied is only a note. --verify then
- * misses it in the target. */
+ * misses it in the target.
+ *
+ * A materialized view is created before the rows are copied, and the target keeps it up to date.
+ * Nothing waits for its operation, which lasts until the view is filled. */
 #include "bigtable.h"
 
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
@@ -14,44 +17,136 @@
 
 struct view {
     const char *id, *text; /* `text` is for people */
-    const PB(LogicalView) * message;
+    ProtobufCBinaryData query;
+    bool is_protected;
     bool pending;        /* it is to be written to the target */
     bool replaces;       /* the target has another query under this id */
     const char *refusal; /* of the last try */
 };
 
 struct views {
+    const struct kind *kind;
     struct view *all;
     size_t n_all;
     bool served; /* the server has such views at all */
     bool hidden; /* the credentials may not list them */
 };
 
-/* Google's emulator crashes on the methods of logical views. It answers UNIMPLEMENTED to those of
- * app profiles, so one of these comes first. */
-static CH_WAITS struct base_status views_list(struct copy *copy, struct copy_side *side,
-                                              struct views *out)
+struct kind {
+    const char *noun;
+    /* Adds one page, and advances the token. */
+    struct base_status (*list)(struct copy *copy, struct copy_side *side,
+                               ProtobufCBinaryData *token, struct views *out) CH_WAITS_SLOT;
+    struct base_status (*write)(struct copy *copy, const struct view *view) CH_WAITS_SLOT;
+    bool stored; /* it has rows of its own, so its query cannot change */
+};
+
+static void view_add(struct copy *copy, struct views *views, ProtobufCBinaryData whole,
+                     ProtobufCBinaryData query, bool is_protected)
+{
+    const char *name = base_bytes_cstr(&copy->pass, ch_bytes_of(whole));
+    const char *id = strrchr(name, '/') ? strrchr(name, '/') + 1 : name;
+    const char *text = base_arena_printf(&copy->pass, "the %s %s", views->kind->noun,
+                                         cli_one_line(&copy->pass, base_bytes_str(id)));
+
+    COPY_APPEND(&copy->pass, views, all, ((struct view){ id, text, query, is_protected }));
+}
+
+/* ---- the calls of each kind ---- */
+
+static CH_WAITS struct base_status materialized_list(struct copy *copy, struct copy_side *side,
+                                                     ProtobufCBinaryData *token, struct views *out)
+{
+    PB(ListMaterializedViewsRequest) request = NAME(LIST_MATERIALIZED_VIEWS_REQUEST__INIT);
+    PB(ListMaterializedViewsResponse) * reply;
+
+    request.parent = ch_data_str(copy_bigtable_instance(copy));
+    request.page_token = *token;
+    BASE_TRY(copy_call(side, METHOD(LIST_MATERIALIZED_VIEWS), &request, &copy->pass, &reply));
+    for (size_t i = 0; i < reply->n_materialized_views; i++) {
+        const PB(MaterializedView) *view = reply->materialized_views[i];
+
+        view_add(copy, out, view->name, view->query, view->deletion_protection);
+    }
+    *token = reply->next_page_token;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status logical_list(struct copy *copy, struct copy_side *side,
+                                                ProtobufCBinaryData *token, struct views *out)
 {
     PB(ListLogicalViewsRequest) request = NAME(LIST_LOGICAL_VIEWS_REQUEST__INIT);
     PB(ListLogicalViewsResponse) * reply;
-    PB(ListAppProfilesRequest) probe = NAME(LIST_APP_PROFILES_REQUEST__INIT);
 
-    request.parent = probe.parent = ch_data_str(copy_bigtable_instance(copy));
+    request.parent = ch_data_str(copy_bigtable_instance(copy));
+    request.page_token = *token;
+    BASE_TRY(copy_call(side, METHOD(LIST_LOGICAL_VIEWS), &request, &copy->pass, &reply));
+    for (size_t i = 0; i < reply->n_logical_views; i++) {
+        const PB(LogicalView) *view = reply->logical_views[i];
+
+        view_add(copy, out, view->name, view->query, view->deletion_protection);
+    }
+    *token = reply->next_page_token;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status materialized_write(struct copy *copy, const struct view *view)
+{
+    PB(CreateMaterializedViewRequest) create = NAME(CREATE_MATERIALIZED_VIEW_REQUEST__INIT);
+    PB(MaterializedView) wanted = NAME(MATERIALIZED_VIEW__INIT);
+    void *reply;
+
+    wanted.query = view->query;
+    create.parent = ch_data_str(copy_bigtable_instance(copy));
+    create.materialized_view_id = ch_data_str(view->id);
+    create.materialized_view = &wanted;
+    return copy_call(&copy->target, METHOD(CREATE_MATERIALIZED_VIEW), &create, &copy->pass, &reply);
+}
+
+static CH_WAITS struct base_status logical_write(struct copy *copy, const struct view *view)
+{
+    PB(CreateLogicalViewRequest) create = NAME(CREATE_LOGICAL_VIEW_REQUEST__INIT);
+    PB(UpdateLogicalViewRequest) update = NAME(UPDATE_LOGICAL_VIEW_REQUEST__INIT);
+    PB(LogicalView) wanted = NAME(LOGICAL_VIEW__INIT);
+    Google__Protobuf__FieldMask mask = GOOGLE__PROTOBUF__FIELD_MASK__INIT;
+    void *reply;
+
+    wanted.query = view->query;
+    create.logical_view = update.logical_view = &wanted;
+    if (!view->replaces) {
+        create.parent = ch_data_str(copy_bigtable_instance(copy));
+        create.logical_view_id = ch_data_str(view->id);
+        return copy_call(&copy->target, METHOD(CREATE_LOGICAL_VIEW), &create, &copy->pass, &reply);
+    }
+    wanted.name = ch_data_str(base_arena_printf(&copy->pass, "%s/logicalViews/%s",
+                                                copy_bigtable_instance(copy), view->id));
+    COPY_APPEND(&copy->pass, &mask, paths, ch_data_str("query"));
+    update.update_mask = &mask;
+    return copy_call(&copy->target, METHOD(UPDATE_LOGICAL_VIEW), &update, &copy->pass, &reply);
+}
+
+/* A logical view may read a materialized one, and never the other way round. */
+static const struct kind kinds[] = {
+    { "materialized view", materialized_list, materialized_write, true },
+    { "logical view", logical_list, logical_write },
+};
+
+/* ---- comparing the sides ---- */
+
+/* Google's emulator crashes on the methods of views. It answers UNIMPLEMENTED to those of app
+ * profiles, so one of these comes first. */
+static CH_WAITS struct base_status views_list(struct copy *copy, struct copy_side *side,
+                                              struct views *out)
+{
+    PB(ListAppProfilesRequest) probe = NAME(LIST_APP_PROFILES_REQUEST__INIT);
+    ProtobufCBinaryData token = { 0 };
+
+    probe.parent = ch_data_str(copy_bigtable_instance(copy));
     if (!side->is_google)
         BASE_TRY(copy_probe(side, METHOD(LIST_APP_PROFILES), &probe));
-    do {
-        BASE_TRY(copy_call(side, METHOD(LIST_LOGICAL_VIEWS), &request, &copy->pass, &reply));
-        for (size_t i = 0; i < reply->n_logical_views; i++) {
-            const PB(LogicalView) *view = reply->logical_views[i];
-            const char *name = base_bytes_cstr(&copy->pass, ch_bytes_of(view->name));
-            const char *id = strrchr(name, '/') ? strrchr(name, '/') + 1 : name;
-            const char *text = base_arena_printf(&copy->pass, "the logical view %s",
-                                                 cli_one_line(&copy->pass, base_bytes_str(id)));
-
-            COPY_APPEND(&copy->pass, out, all, ((struct view){ id, text, view }));
-        }
-        request.page_token = reply->next_page_token;
-    } while (request.page_token.len);
+    do
+        BASE_TRY(out->kind->list(copy, side, &token, out));
+    while (token.len);
     return BASE_STATUS_OK;
 }
 
@@ -74,30 +169,6 @@ static const struct view *view_find(const struct views *views, const char *id)
     return NULL;
 }
 
-static CH_WAITS struct base_status view_write(struct copy *copy, const struct view *view)
-{
-    PB(CreateLogicalViewRequest) create = NAME(CREATE_LOGICAL_VIEW_REQUEST__INIT);
-    PB(UpdateLogicalViewRequest) update = NAME(UPDATE_LOGICAL_VIEW_REQUEST__INIT);
-    PB(LogicalView) wanted = NAME(LOGICAL_VIEW__INIT);
-    Google__Protobuf__FieldMask mask = GOOGLE__PROTOBUF__FIELD_MASK__INIT;
-    void *reply;
-
-    wanted.query = view->message->query;
-    create.logical_view = update.logical_view = &wanted;
-    if (!view->replaces) {
-        create.parent = ch_data_str(copy_bigtable_instance(copy));
-        create.logical_view_id = ch_data_str(view->id);
-        return base_status_unless(
-            copy_call(&copy->target, METHOD(CREATE_LOGICAL_VIEW), &create, &copy->pass, &reply),
-            BASE_ALREADY_EXISTS);
-    }
-    wanted.name = ch_data_str(base_arena_printf(&copy->pass, "%s/logicalViews/%s",
-                                                copy_bigtable_instance(copy), view->id));
-    COPY_APPEND(&copy->pass, &mask, paths, ch_data_str("query"));
-    update.update_mask = &mask;
-    return copy_call(&copy->target, METHOD(UPDATE_LOGICAL_VIEW), &update, &copy->pass, &reply);
-}
-
 static bool is_refusal(enum base_code code)
 {
     return code == BASE_INVALID_ARGUMENT || code == BASE_NOT_FOUND || code == BASE_OUT_OF_RANGE ||
@@ -115,7 +186,8 @@ static CH_WAITS struct base_status pending_write(struct copy *copy, struct views
 
             if (!view->pending)
                 continue;
-            struct base_status status = view_write(copy, view);
+            struct base_status status =
+                base_status_unless(views->kind->write(copy, view), BASE_ALREADY_EXISTS);
 
             if (base_failed(status) && !is_refusal(status.code))
                 return base_status_wrap(status, "%s", view->text);
@@ -133,16 +205,16 @@ static CH_WAITS struct base_status pending_write(struct copy *copy, struct views
 }
 
 /* A query in the target is the user's own, until a copy has been made or may overwrite. */
-static void view_compare(struct copy *copy, struct view *view, const struct view *present)
+static void view_compare(struct copy *copy, const struct kind *kind, struct view *view,
+                         const struct view *present)
 {
     view->replaces = present != NULL;
-    if (view->message->deletion_protection)
+    if (view->is_protected)
         copy_omit(copy, base_arena_printf(&copy->pass, "the deletion protection of %s", view->text),
                   "does not carry over");
-    if (present &&
-        base_bytes_eq(ch_bytes_of(present->message->query), ch_bytes_of(view->message->query)))
+    if (present && base_bytes_eq(ch_bytes_of(present->query), ch_bytes_of(view->query)))
         return;
-    if (present && !copy->overwrite && !copy->complete)
+    if (present && (kind->stored || (!copy->overwrite && !copy->complete)))
         copy_difference(copy, "differs", view->text);
     else
         view->pending = copy_schema_step(copy, view->text);
@@ -155,15 +227,15 @@ static struct base_status ids_check(struct copy *copy, const struct views *targe
         if (set->listed && view_find(target, base_bytes_cstr(&copy->pass, set->name)))
             BASE_TRY(copy_obstacle(
                 copy, base_status_make(BASE_FAILED_PRECONDITION,
-                                       "the target has a logical view with the id of the table %s; "
+                                       "the target has a %s with the id of the table %s; "
                                        "delete the view there",
-                                       set->label)));
+                                       target->kind->noun, set->label)));
     return BASE_STATUS_OK;
 }
 
-struct base_status copy_bigtable_views(struct copy *copy)
+static CH_WAITS struct base_status kind_copy(struct copy *copy, const struct kind *kind)
 {
-    struct views source = { 0 }, target = { 0 };
+    struct views source = { kind }, target = { kind };
 
     BASE_TRY(views_read(copy, &copy->source, &source));
     BASE_TRY(views_read(copy, &copy->target, &target));
@@ -171,17 +243,22 @@ struct base_status copy_bigtable_views(struct copy *copy)
         BASE_TRY(ids_check(copy, &target));
     if (copy->name_count) {
         if (source.n_all || source.hidden)
-            copy_omit(copy, "logical views", "do not carry over with --tables");
+            copy_omit(copy, base_arena_printf(&copy->pass, "%ss", kind->noun),
+                      "do not carry over with --tables");
         return BASE_STATUS_OK;
     }
     if (source.hidden || target.hidden) {
-        copy_omit(copy, "logical views (which these credentials may not list)",
+        copy_omit(copy,
+                  base_arena_printf(&copy->pass, "%ss (which these credentials may not list)",
+                                    kind->noun),
                   "do not carry over");
         return BASE_STATUS_OK;
     }
+    if (kind->stored && source.n_all)
+        copy_omit(copy, "the rows of materialized views", "are computed again by the target");
     for (size_t i = 0; i < source.n_all; i++)
         if (target.served || copy->mode == COPY_VERIFY)
-            view_compare(copy, &source.all[i], view_find(&target, source.all[i].id));
+            view_compare(copy, kind, &source.all[i], view_find(&target, source.all[i].id));
         else
             copy_note(copy, "%s does not carry over, because the target has no such views",
                       source.all[i].text);
@@ -189,4 +266,11 @@ struct base_status copy_bigtable_views(struct copy *copy)
         if (!view_find(&source, target.all[i].id))
             copy_difference(copy, "only in the target", target.all[i].text);
     return pending_write(copy, &source);
+}
+
+struct base_status copy_bigtable_views(struct copy *copy)
+{
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+        BASE_TRY(kind_copy(copy, &kinds[i]));
+    return BASE_STATUS_OK;
 }

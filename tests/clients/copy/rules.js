@@ -219,6 +219,34 @@ async function logicalViews(from, to, source, target) {
   });
 }
 
+async function materializedViews(from, to) {
+  const source = await standIn(from), target = await standIn(to), parent = instanceOf('totals'), name = `${parent}/materializedViews/totals`;
+  const copy = copier('bigtable', from, to, 'totals');
+  const materialize = column => from.call('CreateMaterializedView',
+    { parent, materializedViewId: 'totals', materializedView: { query: `SELECT cf['${column}'] AS v, COUNT(*) AS n FROM events GROUP BY v` } });
+  await create(from, 'totals', 'events');
+  await mutate(from, tableOf('totals', 'events'), [['a', setCell('cf', 'a', 'b')]]);
+  await materialize('a');
+  await from.call('CreateLogicalView', { parent, logicalViewId: 'over', logicalView: { query: 'SELECT n FROM totals' } });
+
+  await check('a materialized view is copied before the logical one that reads it, and nothing waits for its fill', async () => {
+    target.denied = /Operation/;
+    target.meddle = (method, request, reply) => method === 'CreateMaterializedView' && Object.assign(reply, { done: false, response: undefined });
+    await copier('bigtable', source, target, 'totals').run(0);
+    hasAll(await copy.run(0, '--verify'), 'not compared: the rows of materialized views');
+    await until(() => to.call('ReadRows', { materializedViewName: name }).then(replies => replies.length, error => assert.strictEqual(error.code, CODE.FAILED_PRECONDITION)));
+    assert.deepStrictEqual([...source.broken, ...target.broken], []);
+  });
+  await check('one that differs is named and stays, also if the source has no such views', async () => {
+    await from.call('DeleteMaterializedView', { name });
+    await materialize('other');
+    hasAll(await copy.run(0, '--overwrite'), 'differs, and left as it is: the materialized view totals');
+    assert.deepStrictEqual(differences(await copy.run(1, '--verify')), ['differs: the materialized view totals']);
+    source.meddle = method => { if (/Materialized/.test(method)) throw refusal(CODE.UNIMPLEMENTED, 'no'); };
+    assert.deepStrictEqual(differences(await copier('bigtable', source, to, 'totals').run(1, '--verify')), ['only in the target: the materialized view totals']);
+  });
+}
+
 module.exports = async (from, to) => {
   const source = await standIn(from), target = await standIn(to);
   await credentials(from, to, source);
@@ -226,6 +254,6 @@ module.exports = async (from, to) => {
   await writingToGoogle(from, to, target);
   await checking(from, to, source, target);
   await leavingOut(from, to, source);
-  await logicalViews(from, to, source, target);
+  await Promise.all([logicalViews(from, to, source, target), materializedViews(from, to)]);
   await check('no quota was exceeded, and each call named its resource', () => assert.deepStrictEqual([...source.broken, ...target.broken], []));
 };
