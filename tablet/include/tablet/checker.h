@@ -2,7 +2,8 @@
  * read.
  *
  * It reads tablet by tablet, so one that fails does not hide the next. Tables that are being
- * created, restored or deleted cause no finding. The ranges of a table come in key order. */
+ * created, restored or deleted cause no finding. The ranges of a table come in key order.
+ * The tables of materialized views are read too, but only for `unreadable`, and are not counted. */
 #ifndef TABLET_CHECKER_H
 #define TABLET_CHECKER_H
 

@@ -4,9 +4,12 @@
 #include <sys/param.h>
 
 #include "chassis/fiber.h"
+#include "metadata/materialized.h"
 #include "metadata/metadata.h"
 
 typedef Strata__Tablet__V1__TableMeta table_meta;
+
+#define VIEW_ADVICE ". If that lasts, delete the materialized view and create it again"
 
 enum {
     PATIENCE_S = 30,      /* with a read that brings no row */
@@ -24,6 +27,7 @@ struct walk {
     struct tab_client *client;
     struct tab_metadata *metadata;
     const table_meta *table;
+    bool of_view;               /* the table belongs to a materialized view */
     struct base_buf start, end; /* of the rows of one tablet that are not read yet */
     bool reversed, advanced;
     unsigned silent, probes;
@@ -55,7 +59,7 @@ static bool on_row(void *self, const struct tab_row *row)
     if (!w->reversed)
         base_buf_put_u8(&w->start, 0);
     w->advanced = true;
-    if (w->check->row)
+    if (w->check->row && !w->of_view)
         w->check->row(w->check->self, ch_bytes_of(w->table->name), row->key);
     return true;
 }
@@ -244,7 +248,9 @@ static CH_WAITS void read_around(struct walk *w, const char *failure, struct bas
             stack[count++] = (struct range){ range.start, { found.start.key } };
         } else if (w->check->unreadable) {
             w->check->unreadable(w->check->self, ch_bytes_of(w->table->name), range.start.key,
-                                 range.end.key, range.start.failure);
+                                 range.end.key,
+                                 base_arena_printf(arena, "%s%s", range.start.failure,
+                                                   w->of_view ? VIEW_ADVICE : ""));
         }
     }
 }
@@ -278,10 +284,12 @@ static CH_WAITS struct base_status check_tables(struct walk *w, struct base_aren
                                  &message));
         w->table = (const table_meta *)message;
         if (w->table->creating || (w->table->restore && w->table->restore->source) ||
+            (w->table->materialized && !w->table->materialized->filled_us) ||
             (w->check->exact &&
              !base_bytes_eq_str(ch_bytes_of(w->table->name), w->check->prefix)) ||
             (w->check->except && base_bytes_eq_str(ch_bytes_of(w->table->name), w->check->except)))
             continue;
+        w->of_view = tab_table_role(ch_bytes_of(w->table->name)) != TAB_PLAIN_TABLE;
         base_buf_set(&w->start, w->check->start);
         for (bool more = true; more;) {
             struct base_arena tablet = { 0 };
@@ -290,7 +298,7 @@ static CH_WAITS struct base_status check_tables(struct walk *w, struct base_aren
         }
         if (ch_cancelled())
             return base_status_make(BASE_CANCELLED, "it was interrupted");
-        ++*tables;
+        *tables += !w->of_view;
     }
     return BASE_STATUS_OK;
 }

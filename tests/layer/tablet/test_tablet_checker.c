@@ -1,4 +1,6 @@
 /* The checker of tables names the rows that cannot be read, and reads all others. */
+#include "chassis/version.h"
+#include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "placing/story.h"
 #include "tablet/checker.h"
 
@@ -7,6 +9,7 @@ static struct {
     uint64_t tables, rows, ranges;
     const char *start, *end;
 } seen;
+static const char *damaged_table = CELL_TABLE, *advice = "";
 
 static void on_row(void *self, struct base_bytes table, struct base_bytes key)
 {
@@ -16,7 +19,7 @@ static void on_row(void *self, struct base_bytes table, struct base_bytes key)
 static void on_unreadable(void *self, struct base_bytes table, struct base_bytes start,
                           struct base_bytes end, const char *reason)
 {
-    cr_assert(base_bytes_eq_str(table, CELL_TABLE) && *reason);
+    cr_assert(base_bytes_eq_str(table, damaged_table) && *reason && strstr(reason, advice));
     seen.start = seen.ranges++ ? seen.start : base_bytes_cstr(&arena, start);
     seen.end = base_bytes_cstr(&arena, end);
 }
@@ -91,6 +94,38 @@ static CH_WAITS void damaged_large_value(void)
 Test(tablet_checker, a_damaged_large_value_is_named)
 {
     story_run(damaged_large_value, 1, NULL, NULL);
+}
+
+static CH_WAITS void damaged_view(void)
+{
+    const struct ch_method *create =
+        &google__bigtable__admin__v2__bigtable_instance_admin__service.methods
+             [GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__CREATE_MATERIALIZED_VIEW];
+    const struct ch_method *move = &strata__tablet__v1__tabletmaster__service
+                                        .methods[STRATA__TABLET__V1__TABLETMASTER__MOVE_TABLET];
+    damaged_table = CELL_INSTANCE "/materializedViews/v";
+    advice = "delete the materialized view";
+    ch_cell_level_learn(cell->masters[0].env, BASE_BYTES_LIT("6"));
+    store();
+    OK(ask_master(create,
+                  request_of(create, "{'parent':'" CELL_INSTANCE
+                                     "','materializedViewId':'v','materializedView':{'query':'"
+                                     "SELECT _key AS k, f FROM t ORDER BY k'}}"),
+                  NULL));
+    check("", ""); /* during the fill */
+    cr_assert(seen.tables == 1 && seen.rows == STORED && seen.ranges == 0);
+    pass_time(30 * CH_S);
+    OK(ask_master(
+        move, request_of(move, base_arena_printf(&arena, "{'table':'%s'}", damaged_table)), NULL));
+    const Strata__Tablet__V1__SstableMeta *file = tablets_of(damaged_table)->tablets[0]->files[0];
+    blk_double_damage(base_bytes_cstr(&arena, ch_bytes_of(file->path)), file->length / 2);
+    check("", "");
+    cr_assert(seen.tables == 1 && seen.rows == STORED && seen.ranges == 1);
+}
+
+Test(tablet_checker, a_materialized_view_is_read_but_not_counted)
+{
+    story_run(damaged_view, 1, NULL, NULL);
 }
 
 static CH_WAITS void unserved_tablet(void)
