@@ -10,7 +10,7 @@ const net = require('net');
 const path = require('path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
-const { assert, check, finish } = require('../clients/check');
+const { assert, check, finish, until } = require('../clients/check');
 const endless = require('../clients/endless');
 
 const [mode, program, dir, ...guests] = process.argv.slice(2);
@@ -84,15 +84,15 @@ const anyOf = (...patterns) => new RegExp(`(${patterns.join('|')})$`);
 const JOIN = 'Roster/Join';
 const CARRY = 'Carrier/Carry';
 const carried = (client, name) => expect('OK', client, CARRY, { path: named(name).path }).then(reply => grpc.status[reply.code ?? 0]);
-const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters)', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|TxLayer|Placement|AdHoc|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
+const FOR_MACHINES = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters)', 'History/Sum', ' (Names|BlockMaster|BlockServer|Compactor|Tabletserver|Tabletmaster|Views|TxLayer|Placement|AdHoc|Indexes|Ledger|Meter|Datastore|Bigtable)/.*',
   'Cell/(Report|WatchAssignments|ListMachines|ListTasks|Why)', 'Process/(ListTroubles|GetVersion)', 'Endpoint/GetLoad', 'Versions/ListVersions', 'Consensus/GetGroup',
   'Statistics/Estimate(Table|Tablets)', 'Audit/(Append|Announce)', '(blockmaster|txserver) Consensus/(Deliver|Join)');
 
 const FOR_VIEWERS = anyOf(JOIN, CARRY, 'Roster/(Refresh|ListMasters|GetRotation)', 'History/Sum', 'Names/(List|Watch|GetTime)', 'Cell/(ListJobs|ListTasks|ListMachines|Why)',
   'Audit/List', 'Process/(ListTroubles|ListEvents|GetHeat|GetVersion)', 'Pages/Get', 'Metrics/FindPage', 'Endpoint/GetLoad', 'Tracer/FindTraces', 'QueryStats/GetQueryStats', 'Agent/ReadLog', 'Versions/ListVersions', 'Consensus/GetGroup',
-  'BlockMaster/(GetLayout|Stat|List|GetSpace|GetStatus)', 'BlockServer/GetReplicas', 'Tabletmaster/List(Tablets|DeletedTables)', 'Tabletserver/(Locate|Report)',
+  'BlockMaster/(GetLayout|Stat|List|GetSpace|GetStatus)', 'BlockServer/GetReplicas', 'Tabletmaster/List(Tablets|DeletedTables)', 'Tabletserver/(Locate|Report)', 'Views/ListViewStates',
   'Statistics/Estimate(Table|Tablets)', 'Placement/ListShards', 'Recovery/InspectShard', 'TxLayer/(Locate|ListDatabases|Survey)', 'Indexes/List.*', 'Ledger/Read', 'Bigtable/PingAndWarm',
-  'Admin/(Get|List)(Instance|Cluster|AppProfile|Table|AuthorizedView|LogicalView|Database|Index|Field)e?s?', 'TableAdmin/(Get|List)Backups?',
+  'Admin/(Get|List)(Instance|Cluster|AppProfile|Table|AuthorizedView|LogicalView|MaterializedView|Database|Index|Field)e?s?', 'TableAdmin/(Get|List)Backups?',
   'Admin/(GetIamPolicy|TestIamPermissions|ListHotTablets|GenerateConsistencyToken|CheckConsistency)', 'Operations/(Get|List|Wait)Operations?');
 
 async function strangers(servers, leader) {
@@ -204,6 +204,19 @@ async function viewers(servers, leader) {
     for (const server of Object.values(servers))
       for (const path of ['/configz', '/tracez', '/fibersz', '/metrics'])
         assert.doesNotMatch(await first(connect(server.address, guests[0]), 'Pages/Get', { path }), SECRET, path);
+  });
+  await check('it sees the key of a row that a materialized view leaves out, but not the value in its error', async () => {
+    const [asAdmin, asViewer] = [`${dir}/admin`, guests[0]].map(folder => connect(servers.tabletserver.address, folder)), parent = 'projects/shop/instances/main';
+    const failure = async client => (await expect('OK', client, 'Views/ListViewStates', {})).views[0].failures?.[0];
+    await expect('OK', asAdmin, 'BigtableTableAdmin/CreateTable', { parent, tableId: 'texts', table: { columnFamilies: { f: {} } } });
+    await expect('OK', asAdmin, 'Bigtable/MutateRow',
+      { tableName: `${parent}/tables/texts`, rowKey: Buffer.from('row'), mutations: [{ setCell: { familyName: 'f', value: Buffer.from('PLANTED') } }] });
+    await expect('OK', asAdmin, 'BigtableInstanceAdmin/CreateMaterializedView', { parent, materializedViewId: 'numbers',
+      materializedView: { query: "SELECT CAST(CAST(f[''] AS STRING) AS INT64) AS i, COUNT(*) AS n FROM texts GROUP BY i" } });
+    assert.match((await until(() => failure(asAdmin))).error, SECRET);
+    const { key, error } = await failure(asViewer);
+    assert.strictEqual(`${key}`, 'row');
+    assert.doesNotMatch(error, SECRET);
   });
   await check('a renewed certificate has the same role', async () => {
     const request = execFileSync('openssl', ['req', '-new', '-key', `${guests[0]}/own.key`, '-subj', '/CN=admin', '-addext', 'subjectAltName=URI:spiffe://prod/admin/admin']);

@@ -73,14 +73,14 @@ static const char resources[] = " name parent resource path project_id job table
 static const char scalars[] =
     " name parent resource path project_id job table group version database_id namespace_id"
     " table_id instance_id cluster_id app_profile_id authorized_view_id logical_view_id backup_id"
-    " backup source_table source_backup kind kinds collection_ids id index machine host server "
-    "family"
+    " materialized_view_id backup source_table source_backup kind kinds collection_ids id index"
+    " machine host server family"
     " shard start_order mode signal tasks paths drop lose_data dry_run delete_all_data_from_table"
     " arguments ";
 static const char messages[] =
     " spec table column_families modifications create update instance cluster app_profile"
     " authorized_view logical_view backup database field index update_mask entity_filter insert"
-    " upsert delete key partition_id path ";
+    " materialized_view upsert delete key partition_id path ";
 
 struct description {
     struct base_arena *arena;

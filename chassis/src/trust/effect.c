@@ -30,7 +30,7 @@ static const struct service {
     { "strata.tablet.v1.Statistics", "EstimateTable EstimateTablets" },
     { "strata.tablet.v1.Tabletmaster", "ListTablets ListDeletedTables" },
     { "strata.tablet.v1.Tabletserver", "Locate Report", "ReadRow ReadPages MetaScan" },
-    { "strata.tablet.v1.Views", "", "ListViewStates GetViewState ReadChanges" },
+    { "strata.tablet.v1.Views", "ListViewStates", "GetViewState ReadChanges" },
     { "strata.txlayer.v1.Placement", "ListShards" },
     { "strata.txlayer.v1.Recovery", "InspectShard" },
     { "strata.txlayer.v1.TxLayer", "Locate ListDatabases Survey",
@@ -64,7 +64,8 @@ static const struct service {
       "GetIamPolicy TestIamPermissions GenerateConsistencyToken CheckConsistency" },
     { "google.bigtable.admin.v2.BigtableInstanceAdmin",
       "GetInstance ListInstances GetCluster ListClusters GetAppProfile ListAppProfiles "
-      "GetLogicalView ListLogicalViews ListHotTablets GetIamPolicy TestIamPermissions" },
+      "GetLogicalView ListLogicalViews GetMaterializedView ListMaterializedViews "
+      "ListHotTablets GetIamPolicy TestIamPermissions" },
 };
 
 static bool has_word(const char *words, const char *word)

@@ -39,14 +39,15 @@ const services = loader.loadSync(
   ['google/datastore/v1/datastore.proto', 'google/datastore/admin/v1/datastore_admin.proto', 'google/bigtable/v2/bigtable.proto',
     'google/bigtable/admin/v2/bigtable_table_admin.proto', 'google/bigtable/admin/v2/bigtable_instance_admin.proto'],
   { includeDirs: [path.join(__dirname, '../../../proto')] });
-// One unary gRPC call at a door, by the method's short name.
+// One gRPC call at a door, by the method's short name. The answer of a stream is an array.
 function door(port) {
   const client = new grpc.Client(`${host}:${port}`, grpc.credentials.createSsl(ca), { 'grpc.ssl_target_name_override': 'strata.internal' });
   const methods = Object.assign({}, ...Object.values({ ...services, 'google.iam.v1.IAMPolicy': {} }).filter(service => !service.format));
   return ({ token }, name, request, pairs = {}) => new Promise((resolve, reject) => {
     const method = methods[name], metadata = new grpc.Metadata();
     for (const [key, value] of Object.entries({ ...(token && { authorization: `Bearer ${token}` }), ...pairs })) metadata.set(key, value);
-    client.makeUnaryRequest(method.path, method.requestSerialize, method.responseDeserialize, request, metadata,
+    if (method.responseStream) return resolve(client.makeServerStreamRequest(method.path, method.requestSerialize, method.responseDeserialize, request, metadata).toArray());
+    return client.makeUnaryRequest(method.path, method.requestSerialize, method.responseDeserialize, request, metadata,
       (error, reply) => error ? reject(error) : resolve(reply));
   });
 }

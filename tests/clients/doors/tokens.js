@@ -78,6 +78,23 @@ module.exports = async () => {
     await c.datastore(reader, 'Commit', { ...c.commit('shop'), mutations: [] }); // so ends a read-only transaction
     assert.strictEqual((await c.http('/v1/projects/shop:commit', { token: reader.token, body: JSON.stringify(c.commit('shop')) })).code, 403);
   });
+  await check("only an admin changes a materialized view, only its project reads it, and no client reaches its tables", async () => {
+    const name = `${tables.parent}/materializedViews/v`, materializedView = { name, query: "SELECT f['n'] AS v, COUNT(*) AS n FROM t GROUP BY v" };
+    const changes = [['CreateMaterializedView', { ...tables, materializedViewId: 'v', materializedView }],
+      ['UpdateMaterializedView', { materializedView, updateMask: { paths: ['deletion_protection'] } }], ['DeleteMaterializedView', { name }]];
+    const reads = [['GetMaterializedView', { name }], ['ListMaterializedViews', tables], ...['ReadRows', 'SampleRowKeys'].map(method => [method, { materializedViewName: name }])];
+    const operation = await c.bigtable(shop, ...changes[0]), poll = ['GetOperation', { name: operation.name }];
+    await c.until(async () => (await c.bigtable(reader, ...poll)).done);
+    for (const call of reads) await c.bigtable(reader, ...call);
+    for (const call of changes) await refuses(c.PERMISSION_DENIED, /needs the role admin/, () => c.bigtable(reader, ...call));
+    for (const call of [...reads, ...changes, poll]) await refuses(c.PERMISSION_DENIED, /may not use project shop/, () => c.bigtable(rival, ...call));
+    for (const method of ['ReadRows', 'MutateRow'])
+      await refuses(c.INVALID_ARGUMENT, /name/, () => c.bigtable(shop, method, { tableName: name, rowKey: Buffer.from('a'), mutations: [{ deleteFromRow: {} }] }));
+    for (const call of changes.slice(1)) await c.bigtable(shop, ...call);
+    const records = c.strata('audit', '--json', '--who', shop.client_email).trim().split('\n').map(line => JSON.parse(line)).filter(({ action }) => /Materialized/.test(action));
+    assert.deepStrictEqual(records.map(({ resource, details }) => [resource, details ?? '']),
+      [[tables.parent, `materialized_view_id=v name=${name}`], [name, 'paths=deletion_protection'], [name, '']]);
+  });
   await check('a deleted key is refused, with a token that was good before', async () => {
     c.strata('key', 'delete', reader.private_key_id);
     await c.until(() => atBothDoors(reader, 'rejected'));

@@ -1,4 +1,5 @@
 /* describe.c: tells operators how far the materialized views are. */
+#include "chassis/certificate.h"
 #include "maintainer.h"
 
 enum { FAILURES_MAX = 10, ASKED_AT_ONCE = 16, ASK_MS = 1000 };
@@ -122,6 +123,14 @@ static CH_WAITS struct base_status ask(struct listing *listing, const table_meta
     return tab_views_call(listing->server, call, arena, (void **)state);
 }
 
+/* An error may quote a value of its row. */
+static void hide_errors(view_state *state)
+{
+    for (size_t i = 0; i < state->n_failures; i++)
+        state->failures[i]->error =
+            ch_data_str("the error is hidden from read-only administrators");
+}
+
 static void ask_views(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -137,6 +146,8 @@ static void ask_views(void *arg)
                                                            base_status_text(&status)));
         }
         base_status_free(&status);
+        if (ch_call_identity(listing->call).kind == CH_VIEWER)
+            hide_errors(state);
         state->name = view->name;
         state->table = view->materialized->source;
         listing->reply->views[at] = state;
