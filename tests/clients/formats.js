@@ -5,7 +5,7 @@ const { execFile, execFileSync, spawnSync } = require('child_process');
 const fs = require('fs');
 const os = require('os');
 const path = require('path');
-const { promisify } = require('util');
+const { isDeepStrictEqual, promisify } = require('util');
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
 const { assert, check, script, until } = require('./check');
@@ -159,9 +159,24 @@ async function compareDeleted(written) {
 
 // Level 5: a logical view.
 const makeView = () => call('InstanceAdmin', 'createLogicalView', { parent: instance, logicalViewId: 'latest', logicalView: { query: "SELECT cf['a'] AS a FROM events" } });
-async function viewed() {
-  const [preparedStatement] = await table.instance.prepareStatement({ query: 'SELECT CAST(a AS STRING) FROM latest' });
+const viewed = () => sql('SELECT CAST(a AS STRING) FROM latest');
+async function sql(query) {
+  const [preparedStatement] = await table.instance.prepareStatement({ query });
   return (await table.instance.executeQuery({ preparedStatement }))[0].map(row => row.values);
+}
+
+// Level 6: materialized views. Later changes need the stored contributions, totals and members.
+const MATERIALIZED = Object.entries({
+  totals: "SELECT SUBSTR(_key, 1, 5) AS k, COUNT(*) AS n, MIN(cf['b']) AS v FROM events GROUP BY k",
+  by_value: "SELECT SUBSTR(cf['a'], 1, 9) AS v, _key AS k, LENGTH(cf['a']) AS n FROM events ORDER BY v, k",
+});
+async function makeMaterialized() {
+  for (const [materializedViewId, query] of MATERIALIZED)
+    await (await call('InstanceAdmin', 'createMaterializedView', { parent: instance, materializedViewId, materializedView: { query } })).promise();
+}
+async function compareMaterialized() {
+  const rows = async from => (await sql(`SELECT k, n, v FROM ${from}`)).map(String).sort();
+  for (const [id, query] of MATERIALIZED) await until(`${id} equals its query`, async () => isDeepStrictEqual(await rows(id), await rows(`(${query})`)));
 }
 
 // Level 6: a bulk delete with its fence. A transaction blocks its second page for some seconds, within which the cluster is killed.
@@ -213,6 +228,7 @@ async function answers() {
     audited: audited(),
     deleted: true, // marks an archive that has makeDeleted's copies
     ended: true, // marks an archive that has makeEnded's range
+    materialized: true, // marks an archive that has makeMaterialized's views
     rows: await rowsOf('events'),
     viewed: await viewed().catch(missing),
     copies: await rowsOf('copies').catch(missing),
@@ -252,6 +268,7 @@ async function write(folder) {
   await makeCopies();
   await makeDeleted();
   await makeView();
+  await makeMaterialized();
   await makeAccounts();
   await addUser();
   await addLink();
@@ -296,6 +313,7 @@ async function compare(folder, archive) {
   if (then.deleted) await compareDeleted(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
   await until('an unfinished bulk delete has ended', () => undeleted() === 'n: 0');
   if (then.ended) assert.strictEqual(loadGrid(folder), '2');
+  if (then.materialized) await compareMaterialized();
   if (then.accounts) await compareAccounts(then);
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);

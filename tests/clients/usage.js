@@ -5,6 +5,7 @@ const fs = require('fs');
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
 const { assert, check, parallel, range, refuses, script, sleep, strata, until } = require('./check');
+const api = require('./bigtable/api');
 
 const sum = numbers => numbers.reduce((all, n) => all + n, 0);
 const noise = bytes => crypto.randomBytes(bytes);
@@ -178,6 +179,17 @@ async function storage(project, fill, empty) {
   });
 }
 
+async function views() {
+  const { table } = await connect('viewed'), parent = 'projects/viewed/instances/wide';
+  await check("a materialized view's bytes and its clients' reads are billed to its project, and its upkeep is no read or write", async () => {
+    await table.insert(range(4).map(i => ({ key: `${i}`, data: { f: { b: noise(1e5) } } })));
+    await api.operate('CreateMaterializedView', { parent, materialized_view_id: 'v', materialized_view: { query: "SELECT _key AS k, f['b'] AS b FROM t ORDER BY k" } });
+    await api.call('ReadRows', { materialized_view_name: `${parent}/materializedViews/v`, rows_limit: 3 });
+    await until(async () => (await bill())('peak_stored', 'viewed', 'wide') >= 8e5);
+    assert.deepStrictEqual(counts(await bill(), 'viewed', 'wide'), [3, 4, 0]);
+  });
+}
+
 async function failures() {
   const write = count => parallel(range(count), 1, async () => assert.strictEqual((await rest('lasting', 'commit', upsert)).code, 200));
   await check('a killed collector counts nothing twice, and a cell that stops in order loses nothing', async () => {
@@ -201,6 +213,7 @@ script(async () => {
   await tenants();
   await Promise.all([
     rates(),
+    views(),
     storage('entities', ({ store }) => store.save(blobs(store).map(key => ({ key, data: { b: noise(5e5) }, excludeFromIndexes: ['b'] }))),
       ({ store }) => store.delete(blobs(store))),
     storage('rows', ({ table }) => table.row('4').save({ f: { b: noise(2e6) } }), ({ table }) => table.row('4').delete()),

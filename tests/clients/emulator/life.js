@@ -140,6 +140,8 @@ async function kept() {
     const run = await ready(flags);
     await useDatastore(run.datastore);
     await useBigtable(run.bigtable);
+    const body = JSON.stringify({ query: "SELECT cf['text'] AS text, COUNT(*) AS n FROM notes GROUP BY text" }), headers = { 'content-type': 'application/json' };
+    assert.strictEqual((await request(run.bigtable, 'POST', '/v2/projects/p/instances/i/materializedViews?materializedViewId=texts', { body, headers })).status, 200);
     oneLine(await fails(1, /another emulator is using/, ...flags));
     assert(processes(run.cluster).length >= 8);
     run.child.kill('SIGKILL');
@@ -151,6 +153,10 @@ async function kept() {
     const tables = await ready(['bigtable', '--host-port=:0', '--data-dir=data']);
     assert.strictEqual(entries().length, 1, 'what the killed emulator left is deleted');
     assert.strictEqual((await tableAt(tables.bigtable).getRows())[0].length, 1);
+    const notes = tableAt(tables.bigtable);
+    const counted = async () => (await notes.instance.executeQuery((await notes.instance.prepareStatement('SELECT n FROM texts'))[0]))[0][0]?.get(0);
+    await notes.insert({ key: 'b', data: { cf: { text: 'first' } } });
+    await until('the materialized view has both rows', async () => await counted().catch(error => assert.match(error.message, /fill/)) === 2n);
     tables.child.kill('SIGTERM');
     assert.strictEqual(await tables.ended, 0, tables.log);
 

@@ -61,6 +61,10 @@ class Client {
   // `rows` has the value of the column f:q for each row key.
   async createTable(tableId, rows) {
     await this.rest('POST', `/v2/${INSTANCE}/tables`, { tableId, table: { columnFamilies: { f: {} } } });
+    await this.write(tableId, rows);
+  }
+
+  async write(tableId, rows) {
     for (const [key, value] of Object.entries(rows)) {
       const setCell = field(1, field(1, 'f'), field(2, 'q'), field(4, value));
       await this.bigtable.call('google.bigtable.v2.Bigtable/MutateRow', field(1, `${INSTANCE}/tables/${tableId}`), field(2, key), field(3, setCell));
