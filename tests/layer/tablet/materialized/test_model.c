@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "seeds.h"
-#include "swarm.h"
 #include "views.h"
 
 enum { SEEDS = 120, ROUNDS = 4, WRITES = 25, KEYS = 24, VIEWS_AT_ONCE = 3 };
@@ -49,10 +48,25 @@ static const struct view {
       "SELECT COUNTIF(c = 2) FROM (SELECT COUNT(*) AS c FROM t GROUP BY f['x'])" },
 };
 
+static const char *const probes[] = { "crash",
+                                      "MutateRows",
+                                      "DropRowRange",
+                                      "ModifyColumnFamilies",
+                                      "SplitTablet",
+                                      "MergeTablets",
+                                      "MoveTablet",
+                                      "failed rows",
+                                      "view row due",
+                                      "view filled again",
+                                      "view batch repeated",
+                                      "view batch fenced off",
+                                      "view group computed from its members" };
+enum { PROBES = sizeof(probes) / sizeof(probes[0]) };
+
 static struct {
     const struct view *views[VIEWS_AT_ONCE];
     int64_t now_us; /* half an hour before the clocks, so that no cell expires by a clock's skew */
-    bool uncovers, writing;
+    bool uncovers, writing, reached[PROBES];
 } world;
 
 static int roll(size_t below)
@@ -268,33 +282,16 @@ static CH_WAITS void play(void)
                     state_table_of(TEXT("v%d", i))),
                BASE_OK, "");
     }
-    swarm_keep_probes(cell->sim);
-}
-
-static void run(uint64_t seed)
-{
-    run_with_views(play, seed,
-                   FLAGS(seed % 2 ? "--memtable-bytes=2KiB" : "--memtable-bytes=16KiB",
-                         "--log-segment-bytes=32KiB", "--compactor-bytes=2KiB"));
+    for (size_t i = 0; i < PROBES; i++)
+        world.reached[i] |= ch_sim_probe_count(cell->sim, probes[i]) > 0;
 }
 
 Test(materialized_model, seeds)
 {
-    static const char *const probes[] = { "crash",
-                                          "MutateRows",
-                                          "DropRowRange",
-                                          "ModifyColumnFamilies",
-                                          "SplitTablet",
-                                          "MergeTablets",
-                                          "MoveTablet",
-                                          "failed rows",
-                                          "view row due",
-                                          "view filled again",
-                                          "view batch repeated",
-                                          "view batch fenced off",
-                                          "view group computed from its members" };
-    uint64_t count = seeds_count(SEEDS);
-    cr_assert_eq(swarm_run(seeds_first(1), count, run), 0);
-    for (size_t i = 0; count >= SEEDS && i < sizeof(probes) / sizeof(probes[0]); i++)
-        cr_expect(swarm_reached(probes[i]), "no seed had this: %s", probes[i]);
+    FOR_SEEDS (seed, 1, SEEDS)
+        run_with_views(play, seed,
+                       FLAGS(seed % 2 ? "--memtable-bytes=2KiB" : "--memtable-bytes=16KiB",
+                             "--log-segment-bytes=32KiB", "--compactor-bytes=2KiB"));
+    for (size_t i = 0; seeds_count(SEEDS) >= SEEDS && i < PROBES; i++)
+        cr_expect(world.reached[i], "no seed had this: %s", probes[i]);
 }
