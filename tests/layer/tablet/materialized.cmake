@@ -6,5 +6,5 @@ if(TARGET tablet_core AND TARGET chassis)
   strata_test(test_materialized SOURCES ${here}/test_admin.c ${here}/test_upkeep.c ${shared} DEPS ${doubles}
     LABEL layer PRIVATE_OF tablet)
   strata_test(test_materialized_model SOURCES ${here}/test_model.c ${shared}
-    DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet SEEDED seeds FEW_SEEDS 6)
+    DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet SEEDED * FEW_SEEDS 6)
 endif()
