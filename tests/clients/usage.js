@@ -188,6 +188,17 @@ async function views() {
     await until(async () => (await bill())('peak_stored', 'viewed', 'wide') >= 8e5);
     assert.deepStrictEqual(counts(await bill(), 'viewed', 'wide'), [3, 4, 0]);
   });
+  await check('a view stops growing at the storage quota, and goes on when that is raised', async () => {
+    const view = async () => JSON.parse(await strata('status', '--json')).views[0];
+    await table.row('0').save({ f: { c: 'c' } });
+    await strata('quota', 'set', 'viewed', '--stored-bytes', '100KiB');
+    await until(async () => {
+      await table.row('0').deleteCells(['f:b']);
+      return /storage quota/.test((await view()).problem);
+    });
+    await strata('quota', 'delete', 'viewed');
+    await until(async () => !(await view()).problem);
+  });
 }
 
 async function failures() {

@@ -29,6 +29,8 @@ struct base_status ch_quota_take(enum ch_quota rate, size_t units) BASE_MUST_CHE
 void ch_quota_owe(enum ch_quota rate, size_t units);
 /* Takes writes. If they add data and the project is full, RESOURCE_EXHAUSTED has no such time. */
 struct base_status ch_quota_write(size_t units, bool adds) BASE_MUST_CHECK;
+/* Has the project's size watched as after a write, for work that stores data and takes no rate. */
+void ch_quota_watch(void);
 bool ch_quota_is_full(struct ch_env *env, struct base_bytes project);
 bool ch_quota_any(struct ch_env *env);
 /* The latest known usage of each project with a quota, summed over all front servers. */

@@ -117,6 +117,13 @@ struct base_status ch_quota_write(size_t units, bool adds)
     return ch_quota_take(CH_WRITE_RATE, units);
 }
 
+void ch_quota_watch(void)
+{
+    struct ch__project *project = limited(ch__usage_of(ch_fiber_env()), CH_STORAGE);
+    if (project) /* this counts as wanted, but not as used */
+        project->buckets[CH_WRITE_RATE].refused = fmax(project->buckets[CH_WRITE_RATE].refused, 1);
+}
+
 bool ch_quota_is_full(struct ch_env *env, struct base_bytes project)
 {
     return is_full(project_find(ch__usage_of(env), project));

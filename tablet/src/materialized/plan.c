@@ -7,7 +7,7 @@
 
 #define WRONG(node, ...) sql_wrong(&plan->query->source, (node)->at, __VA_ARGS__)
 
-enum { KEYS_MAX = 100, COLUMNS_MAX = 500 };
+enum { VIEW_KEYS_MAX = 100, VIEW_COLUMNS_MAX = 500 };
 
 /* ---- what a view cannot do ---- */
 
@@ -61,9 +61,9 @@ static void check_stages(struct tab_mview_plan *plan)
     if (!plan->group || plan->group->exprs.count == 0)
         WRONG(query->source.root, "A materialized view needs GROUP BY, or ORDER BY for an index. "
                                   "For one total, select '*' AS _key and group by that");
-    else if (plan->group->exprs.count > KEYS_MAX || query->row_type->count > COLUMNS_MAX)
+    else if (plan->group->exprs.count > VIEW_KEYS_MAX || query->row_type->count > VIEW_COLUMNS_MAX)
         WRONG(query->source.root, "A materialized view has at most %d keys and %d columns",
-              KEYS_MAX, COLUMNS_MAX);
+              VIEW_KEYS_MAX, VIEW_COLUMNS_MAX);
 }
 
 /* ---- keys ---- */

@@ -48,10 +48,10 @@ struct tab_server {
     struct tab_schema *metadata_schema;
     struct tab_doubt doubt;
     struct tab_large_rows large_rows;
-    size_t queries, query_bytes;        /* SQL queries that run, and their memory */
-    struct tab_maintainer *maintainers; /* of materialized views */
-    struct ch_sem view_turns;           /* for their batches */
-    struct ch_gate gate;                /* upkeep */
+    size_t queries, query_bytes;          /* SQL queries that run, and their memory */
+    struct tab_maintainer *maintainers;   /* of materialized views */
+    struct ch_sem view_turns, view_queue; /* see views/turns.c */
+    struct ch_gate gate;                  /* upkeep */
     struct ch_name_watch *master_watch;
     struct tab_forwarded *forwarded;
     bool serving, retiring, stopping; /* retiring: takes no tablets any more */

@@ -8,7 +8,7 @@
 
 #define INVALID(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
 
-enum { VIEW_ID_MAX = 128, VIEWS_MAX = 50 }; /* of an instance */
+enum { VIEW_ID_MAX = 128, MVIEWS_MAX = 50 }; /* of an instance */
 
 typedef Strata__Tablet__V1__TableMeta table_meta;
 typedef Google__Bigtable__Admin__V2__MaterializedView shown_view;
@@ -70,10 +70,10 @@ static CH_WAITS struct base_status check_room(struct tab_admin *admin, struct ba
         if (base_bytes_eq(ch_bytes_of(views[i]->name), name))
             return base_status_make(BASE_ALREADY_EXISTS, "Materialized view already exists: %.*s",
                                     BASE_FMT(name));
-    if (count >= VIEWS_MAX)
+    if (count >= MVIEWS_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED,
                                 "An instance has at most %d materialized views. Delete one first",
-                                VIEWS_MAX);
+                                MVIEWS_MAX);
     return BASE_STATUS_OK;
 }
 

@@ -199,6 +199,10 @@ struct base_status tab_groups_settle(struct tab_maintainer *m, struct base_buf *
     if (from->len)
         stale.start = base_buf_bytes(from);
     BASE_TRY(tab_state_scan(state, (struct tab_scan){ NULL, &stale, 1, GROUPS_MAX, on_stale, &s }));
+    if (s.record_count && m->full) {
+        m->postponed = m->full;
+        s.record_count = 0;
+    }
     BASE_TRY(tab_state_scan(
         state, (struct tab_scan){ NULL, s.records, s.record_count, 0, on_stale_group, &s }));
     for (ch_time ends = ch_in(state->server->env, SETTLE_MS * CH_MS); done < s.group_count;) {

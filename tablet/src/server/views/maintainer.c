@@ -24,6 +24,7 @@ enum {
     /* The stored position is at most about so far behind the last change, and the present. */
     BEHIND_S = 10,
     IDLE_S = 60,
+    EXPIRED_US = 1,
 };
 
 struct round {
@@ -41,19 +42,30 @@ struct round {
 
 typedef struct base_status batch_fn(struct round *round);
 
-/* Turns bound the memory of all views of a server. */
+static CH_WAITS void look_for_room(struct tab_maintainer *m)
+{
+    struct tab_server *server = m->state.server;
+    if (base_status_drop(tab_space_check(&server->store.space)) != BASE_OK)
+        m->full = "the disks have no space";
+    else if (ch_quota_is_full(server->env, base_bytes_str(ch_tenant_project())))
+        m->full = "the project has reached its storage quota";
+    else
+        m->full = NULL;
+}
+
 static CH_WAITS struct base_status run_batch(struct round *round, batch_fn *fill)
 {
     struct tab_view_state *state = &round->m->state;
-    BASE_TRY(ch_outcome_status(ch_sem_acquire(&state->server->view_turns, 1, CH_NEVER),
-                               "waiting for other views"));
+    BASE_TRY(tab_turn_take(state));
+    look_for_room(round->m);
     struct base_status status = fill(round);
     if (!base_failed(status) && tab_batch_bytes(state)) {
+        ch_quota_watch();
         status = tab_state_commit(state);
         round->m->committed = ch_now(round->env);
     }
     tab_batch_free(state);
-    ch_sem_release(&state->server->view_turns, 1);
+    tab_turn_end(state);
     return status;
 }
 
@@ -184,7 +196,9 @@ static CH_WAITS struct base_status follow_changes(struct round *round, bool *los
     base_arena_free(&m->position.arena);
     m->position = round->reached;
     round->reached = (struct tab_view_position){ 0 };
-    m->state.progress.position_us = position_of(&m->position, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
+    if (!m->postponed)
+        m->state.progress.position_us =
+            position_of(&m->position, BASE_BYTES_EMPTY, BASE_BYTES_EMPTY);
     return BASE_STATUS_OK;
 }
 
@@ -240,7 +254,7 @@ static CH_WAITS struct base_status begin_fill(struct round *round)
     bool lost;
     if (progress->stream) {
         ch_info(round->env, "filling %s again, because its table's %s", m->state.view->name,
-                progress->stream == m->source->inner_stream ? "changes have expired"
+                progress->stream == m->source->inner_stream ? "changes were missed"
                                                             : "families have changed");
         ch_sim_probe(round->env, "view filled again");
     }
@@ -257,20 +271,19 @@ static CH_WAITS struct base_status fill_some(struct round *round)
 {
     struct tab_view_state *state = &round->m->state;
     struct tab_span rows = { base_bytes_dup(&state->arena, base_buf_bytes(&state->fill_from)) };
+    if (round->m->full && !round->m->announced)
+        return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", round->m->full);
     BASE_TRY(tab_refresh(round->m, (struct tab_marked){ &rows, 1 }, &state->fill_from,
                          &state->progress.filled_rows));
     state->progress.filling = state->fill_from.len > 0;
+    if (round->m->full && round->m->postponed)
+        state->progress.position_us = EXPIRED_US; /* so that the fill is repeated */
     return BASE_STATUS_OK;
 }
 
-/* Later fills and changes add no more than the project's writers could. */
 static CH_WAITS struct base_status fill(struct round *round, ch_time until)
 {
     struct tab_maintainer *m = round->m;
-    if (!m->announced &&
-        ch_quota_is_full(round->env, ch_resource_subject(base_bytes_str(m->source->name)).project))
-        return base_status_make(BASE_RESOURCE_EXHAUSTED,
-                                "the project has reached its storage quota");
     do
         BASE_TRY(run_batch(round, fill_some));
     while (m->state.progress.filling && ch_now(round->env) < until);
@@ -331,6 +344,9 @@ static CH_WAITS struct base_status load(struct round *round)
     if (!m->position.count && state->progress.fresh_us)
         m->fresh_us = state->progress.fresh_us;
     m->has_stale = m->query.grouped;
+    if (m->postponed)
+        ch_sim_probe(round->env, "view catches up");
+    m->postponed = NULL;
     set_position(m, state->progress.position_us);
     base_buf_set(&m->expiry_from,
                  tab_state_span(&round->arena, TAB_STATE_EXPIRY, BASE_BYTES_EMPTY).start);
@@ -354,7 +370,9 @@ static CH_WAITS struct base_status run_round(struct round *round)
     Strata__Tablet__V1__ViewProgress *progress = &m->state.progress;
     ch_time began = ch_now(round->env);
     int64_t began_us = round->fresh_us = ch_wall_us(round->env);
-    if (m->failures || !m->position.count)
+    if (m->postponed)
+        look_for_room(m);
+    if (m->failures || !m->position.count || (m->postponed && !m->full))
         BASE_TRY(run_batch(round, load));
     BASE_TRY(find_source(m));
     bool lost = !progress->stream || progress->stream != m->source->inner_stream;
@@ -371,19 +389,21 @@ static CH_WAITS struct base_status run_round(struct round *round)
         BASE_TRY(fill(round, ch_in(round->env, MAX(ch_now(round->env) - began, REST_MS * CH_MS))));
     if (m->has_stale && ch_now(round->env) >= m->next_stale)
         BASE_TRY(settle(round));
-    if (!m->has_stale)
+    bool complete = !m->has_stale && !m->postponed;
+    if (complete)
         m->fresh_us = progress->fresh_us = round->fresh_us;
     if (filled || ch_now(round->env) - m->committed > (round->behind ? BEHIND_S : IDLE_S) * CH_S) {
         BASE_TRY(tab_state_commit(&m->state));
         m->committed = ch_now(round->env);
     }
-    return m->announced || progress->filling || m->has_stale ? BASE_STATUS_OK : announce(round);
+    return m->announced || progress->filling || !complete ? BASE_STATUS_OK : announce(round);
 }
 
 /* Returns how long to rest afterwards. */
 static CH_WAITS ch_time attempt_round(struct tab_maintainer *m)
 {
     struct round round = { m, m->state.server->env };
+    ch_time began = ch_now(round.env);
     struct base_status status = run_round(&round);
     base_arena_free(&round.arena);
     base_arena_free(&round.reached.arena);
@@ -391,13 +411,13 @@ static CH_WAITS ch_time attempt_round(struct tab_maintainer *m)
     tab_batch_free(&m->state);
     if (!base_failed(status)) {
         m->failures = 0;
-        m->problem[0] = '\0';
+        snprintf(m->problem, sizeof(m->problem), "%s", m->postponed ?: "");
         m->state.patience = PATIENCE_S * CH_S;
         return round.behind ? 0 : (REST_MS + (ch_time)m->position.count) * CH_MS;
     }
     if (status.code == BASE_DEADLINE_EXCEEDED)
         m->state.patience = MIN(2 * m->state.patience, PATIENCE_S_MAX * CH_S);
-    if (++m->failures >= FAILURES_SHOWN)
+    if (++m->failures >= FAILURES_SHOWN || ch_now(round.env) - began > PATIENCE_S * CH_S / 2)
         snprintf(m->problem, sizeof(m->problem), "%s", base_status_text(&status));
     if (m->failures == FAILURES_SHOWN)
         ch_warn(round.env, "%.*s is not updated: %s",
@@ -437,6 +457,8 @@ static void maintain(void *arg)
     CH_FIBER_ENTRY();
     struct tab_maintainer *m = arg;
     struct tab_server *server = m->state.server;
+    struct ch_subject owner = ch_resource_subject(base_bytes_str(m->state.table->name));
+    ch_work_for(owner.project, owner.database);
     while (!ch_cancelled() && has_first_tablet(server, m->state.table->table)) {
         ch_time rest = attempt_round(m);
         ch_sleep_until(server->env, ch_in(server->env, rest));
@@ -456,6 +478,7 @@ void tab_maintainer_start(struct tab_server *server, const struct tab_tablet *ta
     *m = (struct tab_maintainer){ server->maintainers,
                                   { server, tab_schema_ref(tablet->schema),
                                     .patience = PATIENCE_S * CH_S },
+                                  .batch_rows = TAB_BATCH_ROWS,
                                   .fresh_us = ch_wall_us(server->env) };
     server->maintainers = m;
     if (base_status_drop(ch_gate_spawn(&server->gate, "materialized view", maintain, m)) != BASE_OK)

@@ -27,8 +27,12 @@ struct tab_maintainer {
     int64_t changed_us;          /* the time of the newest change that it has seen */
     struct base_buf expiry_from; /* the state has no expiry before this key */
     bool has_stale, announced;   /* announced: the master knows that the first fill has ended */
+    size_t batch_rows;           /* to ask for: more than a batch takes would be read in vain */
     ch_time committed, next_stale;
-    int64_t fresh_us;  /* as in ViewProgress, or when this maintainer began */
+    int64_t fresh_us; /* as in ViewProgress, or when this maintainer began */
+    /* Why no data may be added now, and why work has been postponed since the state was loaded; or
+     * NULL. Rows that are gone still leave the view then, but the stored position stays behind. */
+    const char *full, *postponed;
     unsigned failures; /* in a row */
     char problem[400];
 };

@@ -5,7 +5,7 @@
 #include "aggregate/fingerprint.h"
 #include "maintainer.h"
 
-enum { SOURCE_ROW_MAX = 16 << 20, READ_MS = 500, UNCOVERED_S_MIN = 5, UNCOVERED_DAYS = 2 };
+enum { READ_MS = 500, UNCOVERED_S_MIN = 5, UNCOVERED_DAYS = 2 };
 
 /* A zeroed one is that of a row without a record. */
 struct contribution {
@@ -64,14 +64,16 @@ static CH_WAITS bool on_source_row(void *self, const struct tab_row *row)
     struct refresh *r = self;
     struct contribution fresh = { base_bytes_dup(r->arena, row->key) };
     struct base_status status;
+    if (r->count == 0)
+        r->ends = ch_in(r->m->state.server->env, READ_MS * CH_MS);
     base_buf_clear(&r->scratch);
     if (row->cell_count) {
         status = tab_mview_contribute(&r->m->query, row, &r->scratch);
         fresh.due_us = expiry_of(r, row);
     } else {
-        status =
-            base_status_make(BASE_RESOURCE_EXHAUSTED, "The query reads more than %d MiB of the row",
-                             SOURCE_ROW_MAX >> 20);
+        status = base_status_make(BASE_RESOURCE_EXHAUSTED,
+                                  "The query reads more than %d MiB or %d cells of the row",
+                                  TAB_SOURCE_ROW_BYTES >> 20, TAB_SOURCE_ROW_CELLS);
         fresh.due_us = r->now_us + TAB_HOUR_US; /* its cells may expire */
     }
     if (base_failed(status))
@@ -82,7 +84,7 @@ static CH_WAITS bool on_source_row(void *self, const struct tab_row *row)
     BASE_GROW(r->arena, r->fresh, r->count);
     r->fresh[r->count++] = fresh;
     r->weight += fresh.row.len + fresh.parts.len + fresh.error.len;
-    if (r->count == TAB_BATCH_ROWS || r->weight > TAB_BATCH_BYTES / 4 || !row->cell_count ||
+    if (r->count == r->m->batch_rows || r->weight > TAB_BATCH_BYTES / 4 || !row->cell_count ||
         ch_now(r->m->state.server->env) > r->ends)
         r->rest = tab_key_after(r->arena, row->key);
     return r->rest.len == 0;
@@ -199,32 +201,44 @@ static struct contribution parse(struct refresh *r, struct base_bytes row, struc
                                   (int64_t)uncovered_us };
 }
 
+static void change_record(struct refresh *r, struct base_bytes record,
+                          const struct contribution *old, const struct contribution *fresh)
+{
+    struct tab_view_state *state = &r->m->state;
+    struct base_bytes key =
+        tab_state_key(r->arena, TAB_STATE_CONTRIBUTION, old->row, BASE_BYTES_EMPTY);
+    base_buf_clear(&r->scratch);
+    base_buf_put_varint(&r->scratch, (uint64_t)fresh->due_us);
+    base_buf_put_varint(&r->scratch, (uint64_t)fresh->uncovered_us);
+    base_buf_put_varint(&r->scratch, fresh->error.len > 0);
+    base_buf_put_bytes(&r->scratch, fresh->error);
+    change_parts(r, old->row, old->parts, fresh->parts, &r->scratch);
+    if (old->due_us != fresh->due_us)
+        change_expiry(r, old, fresh);
+    if (!base_bytes_eq(old->error, fresh->error))
+        tab_state_note_failure(state, key, old->error.len > 0, old->row, fresh->error);
+    bool needed = fresh->due_us || fresh->parts.len || fresh->error.len;
+    if (needed && !base_bytes_eq(record, base_buf_bytes(&r->scratch)))
+        tab_state_put(state, key, base_buf_bytes(&r->scratch));
+    else if (!needed && record.len)
+        tab_state_delete(state, key);
+}
+
 /* Handles the next row of either list. `record` is empty if the state has none. False: the batch
  * is full. */
 static bool change_row(struct refresh *r, struct base_bytes row, struct base_bytes record)
 {
     struct tab_view_state *state = &r->m->state;
     struct contribution old = parse(r, row, record), fresh = { row };
-    struct base_bytes key = tab_state_key(r->arena, TAB_STATE_CONTRIBUTION, row, BASE_BYTES_EMPTY);
-    if (r->merged < r->count && base_bytes_eq(r->fresh[r->merged].row, row)) {
+    bool exists = r->merged < r->count && base_bytes_eq(r->fresh[r->merged].row, row);
+    if (exists) {
         fresh = r->fresh[r->merged++];
         choose_times(r, &old, &fresh);
     }
-    base_buf_clear(&r->scratch);
-    base_buf_put_varint(&r->scratch, (uint64_t)fresh.due_us);
-    base_buf_put_varint(&r->scratch, (uint64_t)fresh.uncovered_us);
-    base_buf_put_varint(&r->scratch, fresh.error.len > 0);
-    base_buf_put_bytes(&r->scratch, fresh.error);
-    change_parts(r, row, old.parts, fresh.parts, &r->scratch);
-    if (old.due_us != fresh.due_us)
-        change_expiry(r, &old, &fresh);
-    if (!base_bytes_eq(old.error, fresh.error))
-        tab_state_note_failure(state, key, old.error.len > 0, row, fresh.error);
-    bool needed = fresh.due_us || fresh.parts.len || fresh.error.len;
-    if (needed && !base_bytes_eq(record, base_buf_bytes(&r->scratch)))
-        tab_state_put(state, key, base_buf_bytes(&r->scratch));
-    else if (!needed && record.len)
-        tab_state_delete(state, key);
+    if (exists && r->m->full)
+        r->m->postponed = r->m->full;
+    else
+        change_record(r, record, &old, &fresh);
     r->stored_rows += record.len > 0;
     if (r->weight + tab_batch_bytes(state) < TAB_BATCH_BYTES && r->stored_rows < TAB_BATCH_ROWS &&
         !base_failed(r->status))
@@ -277,26 +291,30 @@ struct base_status tab_refresh(struct tab_maintainer *m, struct tab_marked rows,
                                struct base_buf *rest, uint64_t *read)
 {
     struct tab_server *server = m->state.server;
-    struct refresh r = { m, &m->state.arena, rows, ch_wall_us(server->env),
-                         ch_in(server->env, READ_MS * CH_MS) };
-    if (rows.count > TAB_BATCH_ROWS)
-        r.rows.count = TAB_BATCH_ROWS;
+    struct refresh r = { m, &m->state.arena, rows, ch_wall_us(server->env) };
+    r.rows.count = MIN(rows.count, m->batch_rows);
     tab_spans_intersect(m->query.spans, m->query.span_count, r.arena, &r.rows.spans, &r.rows.count);
     struct tab_scan scan = { m->source->name,
                              r.rows.spans,
                              r.rows.count,
-                             TAB_BATCH_ROWS,
+                             (int64_t)m->batch_rows,
                              on_source_row,
                              &r,
                              has_all_families(m) ? m->query.filter : NULL,
-                             SOURCE_ROW_MAX };
+                             .bounded = true,
+                             .owner = &m->state };
     struct base_status status =
         base_status_wrap(tab_scan(server, scan, tab_state_deadline(&m->state)), "read the table");
     ch_count(tab_view_rows_read(server->env), r.count);
     if (!base_failed(status))
         status = merge_records(&r);
-    if (r.rest.len == 0 && rows.count > TAB_BATCH_ROWS)
-        r.rest = rows.spans[TAB_BATCH_ROWS].start;
+    size_t handled = MAX(r.count, r.stored_rows);
+    if (r.rest.len == 0 && rows.count > m->batch_rows) {
+        handled = m->batch_rows;
+        r.rest = rows.spans[handled].start;
+    }
+    if (r.rest.len)
+        m->batch_rows = MIN(handled + handled / 2 + 1, TAB_BATCH_ROWS);
     base_buf_set(rest, r.rest);
     *read += r.count;
     base_buf_free(&r.scratch);

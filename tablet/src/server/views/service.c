@@ -218,6 +218,7 @@ static CH_WAITS struct base_status on_write_batch(void *self, struct ch_call *ca
 void tab_register_mviews(struct tab_server *server)
 {
     ch_sem_init(&server->view_turns, BATCHES_AT_ONCE);
+    ch_sem_init(&server->view_queue, 1);
     ch_server_add_service(server->rpc, &strata__tablet__v1__views__service);
     ch_server_handle(server->rpc, TAB_VIEWS_METHOD(LIST_VIEW_STATES), tab_on_list_view_states,
                      server);

@@ -10,6 +10,7 @@
 #include "tablet/client_chunks.h"
 
 enum { WRITE_BYTES = 64 << 10, WRITES_AT_ONCE = 8, SHOWN_KEY_MAX = 256 };
+enum { RESERVE_BYTES = 32 << 20 }; /* of full disks, which is left to the deletions of clients */
 
 typedef Strata__Tablet__V1__ViewProgress progress_t;
 
@@ -22,12 +23,36 @@ struct scanning {
     bool ended;
 };
 
+static bool is_too_large(const struct tab_cell *cells, size_t count, size_t bytes)
+{
+    for (size_t i = 0; i < count; i++)
+        bytes += cells[i].qualifier.len + cells[i].value.len;
+    return count > TAB_SOURCE_ROW_CELLS || bytes > TAB_SOURCE_ROW_BYTES;
+}
+
 static CH_WAITS bool on_row(void *self, const struct tab_row *row)
 {
     struct scanning *scanning = self;
-    scanning->ended = !scanning->scan.fn(scanning->scan.self, row);
+    struct tab_row bare = { row->key };
+    if (scanning->scan.bounded && is_too_large(row->cells, row->cell_count, 0))
+        row = &bare;
+    scanning->ended = !scanning->scan.fn(scanning->scan.self, row) || row->cell_count == 0;
     ch_yield_background();
     return !scanning->ended;
+}
+
+/* Within a row the batch keeps its turn, because the row may be large. */
+static CH_WAITS struct base_status receive(struct scanning *scanning,
+                                           struct ch_client_stream *stream, void **message)
+{
+    struct tab_view_state *owner = scanning->scan.owner;
+    base_arena_reset(&scanning->message);
+    if (!owner || scanning->reader.in_row)
+        return ch_stream_recv(stream, &scanning->message, message);
+    owner->waits_since = ch_now(owner->server->env);
+    BASE_TRY(ch_stream_recv(stream, &scanning->message, message));
+    owner->waits_since = 0;
+    return owner->turn == TAB_TURN_PREEMPTED ? tab_turn_take(owner) : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status take_rows(struct scanning *scanning,
@@ -44,16 +69,14 @@ static CH_WAITS struct base_status take_rows(struct scanning *scanning,
     BASE_TRY(ch_stream_close_send(stream));
     while (!scanning->ended) {
         Google__Bigtable__V2__ReadRowsResponse *message;
-        base_arena_reset(&scanning->message);
-        BASE_TRY(ch_stream_recv(stream, &scanning->message, (void **)&message));
+        BASE_TRY(receive(scanning, stream, (void **)&message));
         if (!message)
             break;
         BASE_TRY(tab_chunk_reader_take(reader, message, on_row, scanning));
-        if (!scanning->ended && scan->row_bytes_max && reader->in_row &&
-            reader->arena.bytes + (reader->in_cell ? reader->value.len : 0) > scan->row_bytes_max) {
+        if (!scanning->ended && scan->bounded && reader->in_row &&
+            is_too_large(reader->cells, reader->cell_count,
+                         reader->in_cell ? reader->value.len : 0))
             on_row(scanning, &(struct tab_row){ reader->key });
-            break;
-        }
     }
     return BASE_STATUS_OK;
 }
@@ -77,6 +100,7 @@ struct base_status tab_scan(struct tab_server *server, struct tab_scan scan, ch_
 struct base_status tab_state_scan(struct tab_view_state *state, struct tab_scan scan)
 {
     scan.table = state->table->name;
+    scan.owner = state;
     return base_status_wrap(tab_scan(state->server, scan, tab_state_deadline(state)),
                             "read the view's state");
 }
@@ -269,10 +293,10 @@ static struct base_bytes progress_key(struct tab_view_state *state)
 
 struct base_status tab_state_commit(struct tab_view_state *state)
 {
-    if (tab_batch_bytes(state)) {
-        tab_space_look(&state->server->store.space);
-        BASE_TRY(tab_space_check(&state->server->store.space));
-    }
+    struct tab_space *space = &state->server->store.space;
+    if (tab_batch_bytes(state) && space->bytes_free < RESERVE_BYTES)
+        BASE_TRY(tab_space_check(space));
+    state->waits_since = ch_now(state->server->env);
     state->progress.batch++;
     progress_t batch = state->progress;
     batch.fill_from = ch_data_of(base_buf_bytes(&state->fill_from));
@@ -309,6 +333,7 @@ struct base_status tab_state_load(struct tab_view_state *state)
     base_buf_set(&state->fill_from, ch_bytes_of(last->fill_from));
     if (last->state_entries.len)
         ch_sim_probe(state->server->env, "view batch repeated");
+    state->waits_since = ch_now(state->server->env);
     BASE_TRY(write_batch(state, last));
     return tab_state_commit(state);
 }

@@ -35,6 +35,7 @@ enum tab_state_row {
 enum { TAB_BATCH_ROWS = 2000, TAB_BATCH_BYTES = 2 << 20 };
 
 /* ---- reading ---- */
+enum { TAB_SOURCE_ROW_BYTES = 16 << 20, TAB_SOURCE_ROW_CELLS = 250000 };
 struct tab_scan {
     const char *table;
     const struct tab_span *spans;
@@ -43,7 +44,8 @@ struct tab_scan {
     tab_row_fn *fn;
     void *self;
     const Google__Bigtable__V2__RowFilter *filter;
-    size_t row_bytes_max; /* a larger row comes without cells, and ends the scan; 0: no limit */
+    bool bounded; /* a row past the limits above comes without cells, and ends the scan */
+    struct tab_view_state *owner; /* whose turn it uses; may be NULL */
 };
 struct base_status tab_scan(struct tab_server *server, struct tab_scan scan,
                             ch_time deadline) CH_WAITS BASE_MUST_CHECK;
@@ -68,6 +70,8 @@ struct tab_view_state {
     /* The next batch. The edits may be in any order of rows. */
     struct tab_edit of_view, of_state;
     struct base_arena arena;
+    enum { TAB_TURN_NONE, TAB_TURN_HELD, TAB_TURN_PREEMPTED } turn;
+    ch_time waits_since; /* for a tablet's answer; 0: the batch computes */
 };
 static inline ch_time tab_state_deadline(const struct tab_view_state *state)
 {
@@ -91,5 +95,9 @@ struct base_status tab_state_load(struct tab_view_state *state) CH_WAITS BASE_MU
 /* Commits the batch with the progress, writes it, and frees it. */
 struct base_status tab_state_commit(struct tab_view_state *state) CH_WAITS BASE_MUST_CHECK;
 void tab_batch_free(struct tab_view_state *state);
+
+/* ---- turns.c ---- */
+struct base_status tab_turn_take(struct tab_view_state *state) CH_WAITS BASE_MUST_CHECK;
+void tab_turn_end(struct tab_view_state *state);
 
 #endif

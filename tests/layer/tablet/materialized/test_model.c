@@ -57,6 +57,7 @@ static const char *const probes[] = { "crash",
                                       "MoveTablet",
                                       "failed rows",
                                       "view row due",
+                                      "view catches up",
                                       "view filled again",
                                       "view batch repeated",
                                       "view batch fenced off",
@@ -67,6 +68,7 @@ static struct {
     const struct view *views[VIEWS_AT_ONCE];
     int64_t now_us; /* half an hour before the clocks, so that no cell expires by a clock's skew */
     bool uncovers, writing, reached[PROBES];
+    struct blk_double_faults disks;
 } world;
 
 static int roll(size_t below)
@@ -190,7 +192,7 @@ static void make_trouble(void *arg)
     CH_FIBER_ENTRY();
     for (; pass_time(roll(2000) * CH_MS), world.writing; revive()) {
         struct cell_node *node = roll(5) ? &cell->servers[roll(SERVERS)] : &cell->masters[0];
-        int what = ch_sim_running(node->node) ? roll(8) : -1;
+        int what = ch_sim_running(node->node) ? roll(10) : -1;
         if (what == 0 || what == 1) {
             ch_sim_probe(env, "crash");
             ch_sim_crash(node->node);
@@ -198,6 +200,11 @@ static void make_trouble(void *arg)
             ch_sim_pause(node->node, true);
         } else if (what == 3) {
             ch_sim_net_cut(cell->sim, node->host, cell->servers[roll(SERVERS)].host, true);
+        } else if (what > 7) {
+            struct blk_double_faults full = world.disks;
+            full.full = "no space";
+            blk_double_faults(&full);
+            pass_time(CH_S);
         } else if (what > 3) { /* a delayed maintainer may have been replaced when it goes on */
             OK(ch_fault_set(node->env, node == cell->masters ? "view_complete" : "view_write",
                             ONE_OF("fail@0.3", "delay:1500")));
@@ -205,6 +212,7 @@ static void make_trouble(void *arg)
         pass_time(roll(3000) * CH_MS);
         ch_sim_pause(node->node, false);
         ch_sim_net_heal(cell->sim);
+        blk_double_faults(&world.disks);
         if (ch_sim_running(node->node))
             OK(ch_fault_set(node->env, node == cell->masters ? "view_complete" : "view_write",
                             "off"));
@@ -266,8 +274,9 @@ static CH_WAITS void play(void)
     for (int i = 0; i < 2; i++)
         ensure("ModifyColumnFamilies",
                family_request(i ? "f" : "g", TEXT("'update':{'gcRule':%s}", some_rule())), BASE_OK);
-    blk_double_faults(
-        &(struct blk_double_faults){ 50 * CH_US, roll(2) ? CH_MS : 30 * CH_MS, roll(3) ? 0 : 10 });
+    world.disks =
+        (struct blk_double_faults){ 50 * CH_US, roll(2) ? CH_MS : 30 * CH_MS, roll(3) ? 0 : 10 };
+    blk_double_faults(&world.disks);
     for (int i = 0; i < VIEWS_AT_ONCE; i++) {
         write_some();
         replace_view(i);

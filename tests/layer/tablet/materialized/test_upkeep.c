@@ -68,6 +68,19 @@ Test(materialized, a_change_and_a_lookup_cost_the_same_at_any_size)
     run_with_views(costs, 1, NULL);
 }
 
+static CH_WAITS void large_results(void)
+{
+    write_numbers(0, 300, 0, 0);
+    uint64_t before = counted("strata_tablet_rows_read_total");
+    create_view("v", "SELECT _key, REPEAT(f['x'], 10000) AS x FROM t ORDER BY _key");
+    cr_assert_lt(counted("strata_tablet_rows_read_total") - before, 3 * 300);
+}
+
+Test(materialized, a_fill_in_small_batches_reads_few_rows_in_vain)
+{
+    run_with_views(large_results, 1, NULL);
+}
+
 static CH_WAITS void many_batches(void)
 {
     const char *wide = "SELECT f['x'] AS x, REPEAT('x', 4000 * COUNT(*)) AS text FROM t GROUP BY x";
@@ -181,20 +194,105 @@ static CH_WAITS void stuck(void)
     fault_writes("off");
     await_operation(begun);
     shows("counts", result_of(COUNTS));
-
-    blk_double_faults(&(struct blk_double_faults){ .full = "no space" });
-    pass_time(2 * CH_S);
-    mutate(key_of(1), "{'deleteFromRow':{}}");
-    pass_time(10 * CH_S);
-    expect("ListViewStates", "{}", BASE_OK, "*no space*");
-    CALL("DeleteMaterializedView", "{'name':'" VIEWS "by_x'}");
-    blk_double_faults(&(struct blk_double_faults){ 0 });
-    shows("counts", result_of(COUNTS));
 }
 
 Test(materialized, a_stuck_view_says_so_keeps_little_and_catches_up)
 {
     run_with_views(stuck, 1, FLAGS("--memtable-bytes=1KiB"));
+}
+
+static CH_WAITS void set_full(bool full)
+{
+    blk_double_faults(&(struct blk_double_faults){ .full = full ? "no space" : NULL });
+    pass_time(2 * CH_S);
+}
+
+static CH_WAITS void full_disks(void)
+{
+    write_numbers(0, 2, 0, 0);
+    mutate("other", set_cell("g:y", 0, ""));
+    create_view("by_x", INDEX);
+    create_view("counts", COUNTS);
+    fault_writes("fail");
+    write_numbers(2, 3, 0, 0);
+    set_full(true);
+    fault_writes("off");
+    mutate(key_of(0), "{'deleteFromRow':{}}");
+    pass_time(100 * CH_S);
+    cr_assert_str_eq(result_of("SELECT _key FROM by_x"), "other 0001 ");
+    expect("ListViewStates", "{}", BASE_OK, "*'lagUs':'10??????[0-9]'*no space*");
+    set_full(false);
+    shows("counts", "NULL 1 0001 1 0002 1 ");
+
+    mutate(key_of(1), set_cell("g:y", 0, ""));
+    pass_time(100 * CH_S);
+    set_full(true);
+    expect("ModifyColumnFamilies", family_request("f", "'drop':true"), BASE_OK, "*");
+    pass_time(30 * CH_S);
+    cr_assert_str_eq(result_of("SELECT * FROM by_x"), "NULL other 0001 0001 ");
+    CALL("DeleteMaterializedView", "{'name':'" VIEWS "counts'}");
+    set_full(false);
+    shows("by_x", "NULL 0001 NULL other ");
+}
+
+Test(materialized, on_full_disks_rows_leave_a_view_and_other_changes_wait)
+{
+    run_with_views(full_disks, 1, NULL);
+}
+
+static CH_WAITS void unserved(void)
+{
+    const char *other = CELL_INSTANCE "/tables/u";
+    CALL("CreateTable",
+         "{'parent':'" CELL_INSTANCE "','tableId':'u','table':{'columnFamilies':{'f':{}}}}");
+    write_numbers(0, 1, 0, 0);
+    create_view("healthy", "SELECT f['x'] AS x FROM u GROUP BY x");
+    for (int i = 0; i < 15; i++)
+        create_view(TEXT("v%d", i), INDEX);
+    OK(move_to(0, (server_of(tablets_of(CELL_TABLE)->tablets[0]) + 1) % SERVERS));
+    pass_time(5 * CH_S);
+    blk_double_faults(&(struct blk_double_faults){ .refused = "read", .refused_below = "" });
+    write_numbers(0, 1, 1, 0);
+    for (int i = 0; i < 20; i++) {
+        CALL("MutateRow", "{'tableName':'%s','rowKey':<r>,'mutations':[%s]}", other,
+             set_cell("f:x", 0, key_of(i)));
+        pass_time(3 * CH_S);
+        cr_assert_str_eq(result_of("SELECT * FROM healthy"), TEXT("%s ", key_of(i)));
+        if (i == 4)
+            expect("ListViewStates", "{}", BASE_OK, "*/v9'*'problem':'read the table: *");
+    }
+    blk_double_faults(&(struct blk_double_faults){ 0 });
+    shows("v0", "0001 0000 ");
+}
+
+Test(materialized, views_of_an_unreadable_table_hold_up_no_others)
+{
+    run_with_views(unserved, 1, NULL);
+}
+
+static CH_WAITS void add_columns(int from, int to)
+{
+    for (int end; end = MIN(from + 10000, to), from < to;) {
+        struct base_buf cells = { 0 };
+        while (from < end)
+            base_buf_put_str(&cells, set_cell(TEXT("f:%d", from++), 0, "v"));
+        mutate("wide", ask_text(&cells, &arena));
+    }
+}
+
+static CH_WAITS void wide_row(void)
+{
+    add_columns(0, 249990);
+    create_view("v", "SELECT _key, ARRAY_LENGTH(MAP_KEYS(f)) AS n FROM t ORDER BY _key");
+    shows("v", "wide 249990 ");
+    add_columns(249990, 250001);
+    shows("v", "");
+    expect("ListViewStates", "{}", BASE_OK, "*250000 cells*");
+}
+
+Test(materialized, a_row_may_have_about_250000_cells)
+{
+    run_with_views(wide_row, 1, NULL);
 }
 
 static CH_WAITS void uncovering(void)
