@@ -97,7 +97,7 @@ void tab_mview_lay_out(struct tab_mview_plan *plan)
 
 /* ---- reading ---- */
 
-static void put_quoted(struct base_buf *out, char quote, struct base_bytes text)
+static void put_quoted(struct base_buf *out, uint8_t quote, struct base_bytes text)
 {
     base_buf_put_u8(out, (uint8_t)quote);
     for (size_t i = 0; i < text.len; i++) {
