@@ -99,12 +99,12 @@ void tab_mview_lay_out(struct tab_mview_plan *plan)
 
 static void put_quoted(struct base_buf *out, uint8_t quote, struct base_bytes text)
 {
-    base_buf_put_u8(out, (uint8_t)quote);
+    base_buf_put_u8(out, quote);
     for (size_t i = 0; i < text.len; i++) {
         bool plain = text.data[i] >= ' ' && text.data[i] != quote && text.data[i] != '\\';
         base_buf_printf(out, plain ? "%c" : "\\x%02x", text.data[i]);
     }
-    base_buf_put_u8(out, (uint8_t)quote);
+    base_buf_put_u8(out, quote);
 }
 
 static void put_field(const struct tab_mview_plan *plan, struct base_buf *out, size_t field)

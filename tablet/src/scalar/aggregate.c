@@ -460,23 +460,24 @@ static void merge_part(struct sql_work *work, struct sql_total *total, int64_t v
 
 /* A sketch or a set of bits forgets nothing, which is right if the new part contains the old. */
 static bool retract_part(struct sql_work *work, struct sql_total *total, int64_t variant,
-                         const struct part *old, const struct part *new)
+                         const struct part *old, const struct part *fresh)
 {
     total->count -= old->total.count;
     switch (variant) {
     case HLL_MERGE ... HLL_INIT:
-        return new->total.count &&sql_is_true(
-            sql_equal(new->value, sql_hll_sketch(work, sql_pair(work, new->value, old->value), 2,
-                                                 SQL_HLL_PRECISION)));
+        return fresh->total.count &&
+               sql_is_true(sql_equal(fresh->value,
+                                     sql_hll_sketch(work, sql_pair(work, fresh->value, old->value),
+                                                    2, SQL_HLL_PRECISION)));
     case SUM_REAL:
     case AVG_REAL: /* rounding errors would add up, and an infinity would stay */
         return false;
     case LEAST ... ANY:
         return total->kept && (sql_order(&old->value, &total->kept->value) || total->whole-- > 0);
     case BIT_AND:
-        return new->total.count && !(new->total.whole & ~old->total.whole);
+        return fresh->total.count && !(fresh->total.whole & ~old->total.whole);
     case BIT_OR:
-        return !(old->total.whole & ~new->total.whole);
+        return !(old->total.whole & ~fresh->total.whole);
     case BIT_XOR:
         total->whole ^= old->total.whole;
         return true;
@@ -492,16 +493,16 @@ bool sql_total_replace(struct sql_work *work, struct sql_total *total,
 {
     if (base_bytes_eq(before, after))
         return true;
-    struct part old = part_of(work, before), new = part_of(work, after);
+    struct part old = part_of(work, before), fresh = part_of(work, after);
     bool alone = old.total.count == total->count;
     if (alone) {
         sql_total_destroy(work, total);
         *total = (struct sql_total){ 0 };
     }
-    if (new.total.count && !sql_failed(work))
-        merge_part(work, total, function->variant, &new);
+    if (fresh.total.count && !sql_failed(work))
+        merge_part(work, total, function->variant, &fresh);
     return (alone || !old.total.count ||
-            retract_part(work, total, function->variant, &old, &new)) &&
+            retract_part(work, total, function->variant, &old, &fresh)) &&
            !sql_failed(work);
 }
 
