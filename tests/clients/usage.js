@@ -188,16 +188,21 @@ async function views() {
     await until(async () => (await bill())('peak_stored', 'viewed', 'wide') >= 8e5);
     assert.deepStrictEqual(counts(await bill(), 'viewed', 'wide'), [3, 4, 0]);
   });
-  await check('a view stops growing at the storage quota, and goes on when that is raised', async () => {
-    const view = async () => JSON.parse(await strata('status', '--json')).views[0];
+  await check('over the storage quota a view takes no changed row, until the quota is removed', async () => {
+    const bytes = async () => (await api.call('ReadRows', { materialized_view_name: `${parent}/materializedViews/v` }))
+      .flatMap(reply => reply.chunks).reduce((all, chunk) => all + (chunk.value?.length ?? 0), 0);
     await table.row('0').save({ f: { c: 'c' } });
     await strata('quota', 'set', 'viewed', '--stored-bytes', '100KiB');
     await until(async () => {
-      await table.row('0').deleteCells(['f:b']);
-      return /storage quota/.test((await view()).problem);
+      await table.row('0').deleteCells(['f:none']);
+      return /storage quota/.test(JSON.parse(await strata('status', '--json')).views[0].problem);
     });
+    await table.row('0').deleteCells(['f:b']);
+    await table.row('1').delete();
+    await until(async () => await bytes() < 4e5);
+    assert(await bytes() >= 3e5);
     await strata('quota', 'delete', 'viewed');
-    await until(async () => !(await view()).problem);
+    await until(async () => await bytes() < 3e5);
   });
 }
 

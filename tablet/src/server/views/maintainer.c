@@ -271,8 +271,10 @@ static CH_WAITS struct base_status fill_some(struct round *round)
 {
     struct tab_view_state *state = &round->m->state;
     struct tab_span rows = { base_bytes_dup(&state->arena, base_buf_bytes(&state->fill_from)) };
-    if (round->m->full && !round->m->announced)
-        return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", round->m->full);
+    if (round->m->full && !round->m->announced) {
+        round->m->postponed = round->m->full;
+        return BASE_STATUS_OK;
+    }
     BASE_TRY(tab_refresh(round->m, (struct tab_marked){ &rows, 1 }, &state->fill_from,
                          &state->progress.filled_rows));
     state->progress.filling = state->fill_from.len > 0;
@@ -281,13 +283,19 @@ static CH_WAITS struct base_status fill_some(struct round *round)
     return BASE_STATUS_OK;
 }
 
+/* Without room a first fill waits. A later one goes on, because it may free space. */
+static bool may_fill(const struct tab_maintainer *m)
+{
+    return m->state.progress.filling && (m->announced || !m->postponed);
+}
+
 static CH_WAITS struct base_status fill(struct round *round, ch_time until)
 {
     struct tab_maintainer *m = round->m;
     do
         BASE_TRY(run_batch(round, fill_some));
-    while (m->state.progress.filling && ch_now(round->env) < until);
-    round->behind |= m->state.progress.filling;
+    while (may_fill(m) && ch_now(round->env) < until);
+    round->behind |= may_fill(m);
     return BASE_STATUS_OK;
 }
 
@@ -384,7 +392,7 @@ static CH_WAITS struct base_status run_round(struct round *round)
         return BASE_STATUS_OK;
     }
     BASE_TRY(follow_expiries(round, began_us));
-    bool filled = progress->filling;
+    bool filled = may_fill(m);
     if (filled)
         BASE_TRY(fill(round, ch_in(round->env, MAX(ch_now(round->env) - began, REST_MS * CH_MS))));
     if (m->has_stale && ch_now(round->env) >= m->next_stale)

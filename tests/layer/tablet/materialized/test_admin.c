@@ -33,9 +33,8 @@ static CH_WAITS void forms(void)
         ALL_TYPES "ORDER BY id",
         ALL_TYPES "ORDER BY 2, 3, 4, 5, 6, 7, 8, 9, 1",
         ALL_TYPES "GROUP BY 2, 3, 4, 5, 6, 7, 8, 9, 1",
-        ("SELECT k, n + 1 AS m FROM (SELECT f['x'] AS k, COUNT(*) AS n FROM t GROUP BY k) WHERE n "
-         "> "
-         "0"),
+        ("SELECT k, n + 1 AS m FROM (SELECT f['x'] AS k, COUNT(*) AS n FROM t GROUP BY k) "
+         "WHERE n > 0"),
         "SELECT TIMESTAMP_SECONDS(LENGTH(_key)) AS _timestamp, COUNT(*) AS n FROM t GROUP BY 1",
         "SELECT _key, MAX(TIMESTAMP_SECONDS(5)) AS _timestamp FROM t GROUP BY 1",
         "SELECT * FROM t(as_of => TIMESTAMP_MILLIS(1)) ORDER BY _key",

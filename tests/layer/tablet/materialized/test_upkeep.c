@@ -240,6 +240,27 @@ Test(materialized, on_full_disks_rows_leave_a_view_and_other_changes_wait)
     run_with_views(full_disks, 1, NULL);
 }
 
+static CH_WAITS void first_fill_without_room(void)
+{
+    write_numbers(0, 2, 0, 0);
+    set_full(true);
+    CALL("CreateMaterializedView", "%s", view_request("by_x", INDEX));
+    pass_time(10 * CH_S);
+    mutate(key_of(0), "{'deleteFromFamily':{'familyName':'g'}}");
+    pass_time(10 * CH_S);
+    uint64_t before = counted("strata_tablet_rows_read_total");
+    pass_time(100 * CH_S);
+    cr_assert_eq(counted("strata_tablet_rows_read_total"), before);
+    expect("ListViewStates", "{}", BASE_OK, "*'filling':true*no space*");
+    set_full(false);
+    shows("by_x", "0000 0000 0001 0001 ");
+}
+
+Test(materialized, a_first_fill_reads_nothing_while_it_waits_for_room)
+{
+    run_with_views(first_fill_without_room, 1, NULL);
+}
+
 static CH_WAITS void unserved(void)
 {
     const char *other = CELL_INSTANCE "/tables/u";
@@ -282,7 +303,11 @@ static CH_WAITS void add_columns(int from, int to)
 
 static CH_WAITS void wide_row(void)
 {
-    add_columns(0, 249990);
+    add_columns(0, 10000);
+    create_view("keys", "SELECT k, _key FROM t, UNNEST(MAP_KEYS(f)) AS k ORDER BY k, _key");
+    cr_assert_str_eq(result_of("SELECT COUNT(*) FROM keys"), "10000 ");
+    CALL("DeleteMaterializedView", "{'name':'" VIEWS "keys'}");
+    add_columns(10000, 249990);
     create_view("v", "SELECT _key, ARRAY_LENGTH(MAP_KEYS(f)) AS n FROM t ORDER BY _key");
     shows("v", "wide 249990 ");
     add_columns(249990, 250001);
@@ -290,7 +315,7 @@ static CH_WAITS void wide_row(void)
     expect("ListViewStates", "{}", BASE_OK, "*250000 cells*");
 }
 
-Test(materialized, a_row_may_have_about_250000_cells)
+Test(materialized, a_row_may_have_10000_results_and_about_250000_cells)
 {
     run_with_views(wide_row, 1, NULL);
 }
