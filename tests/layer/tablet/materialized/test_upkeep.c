@@ -303,9 +303,12 @@ static CH_WAITS void add_columns(int from, int to)
 
 static CH_WAITS void wide_row(void)
 {
-    add_columns(0, 10000);
+    add_columns(0, 9000);
     create_view("keys", "SELECT k, _key FROM t, UNNEST(MAP_KEYS(f)) AS k ORDER BY k, _key");
-    cr_assert_str_eq(result_of("SELECT COUNT(*) FROM keys"), "10000 ");
+    cr_assert_str_eq(result_of("SELECT COUNT(*) FROM keys"), "9000 ");
+    add_columns(9000, 10000);
+    shows("keys", "");
+    expect("ListViewStates", "{}", BASE_OK, "*too many or too large results*");
     CALL("DeleteMaterializedView", "{'name':'" VIEWS "keys'}");
     add_columns(10000, 249990);
     create_view("v", "SELECT _key, ARRAY_LENGTH(MAP_KEYS(f)) AS n FROM t ORDER BY _key");
@@ -315,7 +318,7 @@ static CH_WAITS void wide_row(void)
     expect("ListViewStates", "{}", BASE_OK, "*250000 cells*");
 }
 
-Test(materialized, a_row_may_have_10000_results_and_about_250000_cells)
+Test(materialized, a_row_may_have_about_9000_results_and_250000_cells)
 {
     run_with_views(wide_row, 1, NULL);
 }
