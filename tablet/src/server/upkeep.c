@@ -248,14 +248,17 @@ static void tidy(struct tab_server *server)
     }
 }
 
-/* A tablet that nobody writes to would keep its last deletes, and its part of the log, for ever. */
+/* A tablet that nobody writes to would keep its last deletes, and its part of the log, for ever.
+ * The marks of views and change streams are no writes, and need a flush only to free a segment. */
 static void flush_settled(struct tab_server *server)
 {
     for (size_t i = 0; i < server->tablet_count; i++) {
         struct tab_tablet *tablet = server->tablets[i];
-        if (tablet->settling_seq == tablet->applied_seq && tab_tablet_may_flush(tablet))
+        bool frees = tablet->written_seq > tablet->flushed_seq ||
+                     tab_tablet_segment(tablet) < tab_log_segment(server->store.log);
+        if (tablet->settling_seq == tablet->written_seq && frees && tab_tablet_may_flush(tablet))
             tablet->want_flush = true;
-        tablet->settling_seq = tablet->applied_seq;
+        tablet->settling_seq = tablet->written_seq;
     }
 }
 

@@ -167,7 +167,8 @@ struct tab_tablet {
         int64_t from_us;
     } fill; /* of a materialized view, for which it was last prepared (views/service.c) */
     uint64_t settled_files; /* its work names no new file up to this number */
-    uint64_t settling_seq;  /* its applied_seq when upkeep last looked whether it is idle */
+    uint64_t written_seq;   /* of its last record that was not a mark (changes/record.h) */
+    uint64_t settling_seq;  /* its written_seq when upkeep last looked whether it is idle */
 };
 
 struct tab_tablet *tab_tablet_ref(struct tab_tablet *tablet);

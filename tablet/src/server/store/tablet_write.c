@@ -101,7 +101,7 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
                  uint64_t segment)
 {
     struct tab_memtable *memtable = tablet->view->memtables[0];
-    uint64_t last = seq;
+    uint64_t last = seq, entries = tab_memtable_entries(memtable);
     if (kind == TAB_RECORD_RANGE) {
         add_range(tablet, seq, body);
         memtable = tablet->view->memtables[0];
@@ -118,6 +118,8 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
         }
     }
     tab_memtable_note(memtable, last, segment);
+    if (kind == TAB_RECORD_RANGE || tab_memtable_entries(memtable) > entries)
+        tablet->written_seq = last;
     if (last > tablet->applied_seq)
         tablet->applied_seq = last;
     if (tablet->next_seq <= last)

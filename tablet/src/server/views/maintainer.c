@@ -12,6 +12,7 @@
 #include "chassis/quota.h"
 #include "chassis/rights.h"
 #include "chassis/sim.h"
+#include "engine/tidy.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
 enum {
@@ -23,7 +24,7 @@ enum {
     FAILURES_SHOWN = 3, /* fewer are usual when a tablet moves or a family changes */
     /* The stored position is at most about so far behind the last change, and the present. */
     BEHIND_S = 10,
-    IDLE_S = 60,
+    IDLE_S = 3 * TAB_SETTLED_S, /* between two commits the state's tablet must count as idle */
     EXPIRED_US = 1,
 };
 

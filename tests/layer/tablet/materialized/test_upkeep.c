@@ -201,6 +201,40 @@ Test(materialized, a_stuck_view_says_so_keeps_little_and_catches_up)
     run_with_views(stuck, 1, FLAGS("--memtable-bytes=1KiB"));
 }
 
+/* In the files of its first tablet, apart from its changes. */
+static CH_WAITS uint64_t bytes_of(const char *table)
+{
+    const Strata__Tablet__V1__TabletMeta *tablet = tablets_of(table)->tablets[0];
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < tablet->n_files; i++)
+        bytes += tablet->files[i]->last_us ? 0 : tablet->files[i]->length;
+    return bytes;
+}
+
+static CH_WAITS void settling(void)
+{
+    write_numbers(0, 5000, 0, 0);
+    OK(split_at(5000));
+    create_view("by_x", INDEX);
+    const char *tables[] = { CELL_TABLE, VIEWS "by_x", state_table_of("by_x") };
+    uint64_t before[3];
+    pass_time(200 * CH_S);
+    for (int i = 0; i < 3; i++)
+        cr_assert_gt(before[i] = bytes_of(tables[i]), 10000, "%s is not flushed", tables[i]);
+    CALL("DropRowRange", "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
+    for (int i = 0; i < 60; i++, pass_time(5 * CH_S))
+        write_numbers(5000, 5001, i, 0);
+    cr_assert_lt(bytes_of(CELL_TABLE), before[0] / 10, "beside a tablet that is written");
+    pass_time(300 * CH_S);
+    for (int i = 1; i < 3; i++)
+        cr_assert_lt(bytes_of(tables[i]), before[i] / 10, "%s", tables[i]);
+}
+
+Test(materialized, idle_tablets_give_back_the_space_of_deleted_rows)
+{
+    run_with_views(settling, 1, FLAGS("--memtable-bytes=16MiB"));
+}
+
 static CH_WAITS void set_full(bool full)
 {
     blk_double_faults(&(struct blk_double_faults){ .full = full ? "no space" : NULL });
