@@ -8,7 +8,7 @@
 #include "plan.h"
 #include "shard.h"
 
-enum { ELECTION_MS = 4000 };
+enum { ELECTION_MS = 4000, SHARD_ELECTION_S = 10, POLL_MS = 200 };
 
 /* A local machine that was started with an empty directory runs, but is as lost as any. */
 static CH_WAITS bool has_no_log(struct cli *cli, const char *machine)
@@ -74,12 +74,24 @@ static CH_WAITS bool has_damaged_log(struct cli *cli, struct cli_recovery *plan)
     return plan->master_damage || plan->report.damage;
 }
 
+static bool all_have_leaders(const struct cli_group *shards, size_t count)
+{
+    while (count > 0 && cli_group_leader(&shards[count - 1]))
+        count--;
+    return count == 0;
+}
+
+/* It waits for elections, because it advises a recovery that may lose writes. */
 static CH_WAITS size_t leaderless_print(struct cli *cli)
 {
+    ch_time deadline = ch_in(cli->env, SHARD_ELECTION_S * CH_S);
     struct cli_group *shards;
-    size_t leaderless = 0;
+    size_t count, leaderless = 0;
 
-    for (size_t i = 0, count = cli_shards_ask(cli, &shards); i < count; i++) {
+    do
+        count = cli_shards_ask(cli, &shards);
+    while (!all_have_leaders(shards, count) && cli_poll(cli, POLL_MS, deadline));
+    for (size_t i = 0; i < count; i++) {
         if (cli_group_leader(&shards[i]))
             continue;
         printf("Shard %zu has no leader. If most of its logs are lost for good: strata recover "

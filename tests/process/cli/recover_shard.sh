@@ -42,6 +42,11 @@ refuses 'nothing to recover' recover shard 1 --yes
 refuses 'there is no shard 4' recover shard 4 --yes
 refuses 'N' recover shard one
 
+echo "an election is no reason for a recovery"
+signal KILL "$("$strata" shards | grep -oP -m1 '^shard-\d+ +txserver/\K\d+')"
+shows 'nothing to recover' recover
+soon 'is healthy' status
+
 echo "txserver/0 lags, and then the other two logs are lost"
 signal STOP 0
 writes_go_on 30
