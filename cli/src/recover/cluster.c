@@ -36,10 +36,15 @@ static CH_WAITS struct base_status machines_stop(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
+static const char *agent_dir(struct cli *cli, const char *machine)
+{
+    return base_arena_printf(&cli->arena, "%s/agent", cli_machine_dir(cli, machine));
+}
+
 /* The machine is to run this version, and no task before the new clustermaster assigns it. */
 static CH_WAITS struct base_status agent_reset(struct cli *cli, const char *machine)
 {
-    const char *dir = base_arena_printf(&cli->arena, "%s/agent", cli_machine_dir(cli, machine));
+    const char *dir = agent_dir(cli, machine);
     const char *state = base_arena_printf(&cli->arena, "%s/agent-state", dir), *current;
     struct clu_versions versions = clu_versions_of(cli->env, dir, &cli->arena);
     struct clu_package package = { cli->env, &cli->arena, cli->bin_dir };
@@ -52,6 +57,24 @@ static CH_WAITS struct base_status agent_reset(struct cli *cli, const char *mach
         BASE_TRY(clu_versions_write(&versions, "current", package.version));
     }
     return cli_put_aside(cli, state);
+}
+
+/* An older command has begun the recovery, and its version may be unable to run the cluster. */
+static CH_WAITS struct base_status older_versions_replace(struct cli *cli)
+{
+    for (size_t i = 0; i < cli->cell.machine_count; i++) {
+        const char *machine = cli->cell.machines[i].name, *current = "";
+        struct clu_versions versions =
+            clu_versions_of(cli->env, agent_dir(cli, machine), &cli->arena);
+
+        if (cli_machine_is_here(cli, machine))
+            BASE_TRY(clu_versions_read(&versions, "current", &current));
+        if (*current && strverscmp(current, ch_version()) < 0) {
+            BASE_TRY(machines_stop(cli));
+            BASE_TRY(agent_reset(cli, machine));
+        }
+    }
+    return BASE_STATUS_OK;
 }
 
 /* Writes the machine's roster without the lost machines to a directory of credentials. */
@@ -226,6 +249,8 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
         return exit_code;
     if (replaces)
         status = logs_replace(cli, &plan);
+    else if (begun)
+        status = older_versions_replace(cli);
     if (!base_failed(status))
         status = cluster_start(cli);
     if (base_failed(status))

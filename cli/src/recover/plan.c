@@ -209,6 +209,10 @@ static struct base_status remains_judge(struct cli *cli, const struct clu_remain
     plan->master_damage = remains->damage ? base_arena_strdup(arena, remains->damage) : NULL;
     plan->master_last_us = remains->last_change_us;
     plan->level = remains->level;
+    if (plan->level > ch_program_level())
+        return REFUSE("the cluster has feature level %u, which version %s cannot run; use the "
+                      "command of the cluster's version",
+                      plan->level, ch_version());
     plan->lacks_root =
         name_of(cli, remains, base_arena_printf(arena, "/%s/tablet/root", cell)).len == 0;
     if (plan->lacks_root && !remains->has_gap && plan->stage == CLI_RECOVERY_NEW)
