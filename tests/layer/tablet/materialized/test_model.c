@@ -255,7 +255,9 @@ static CH_WAITS void play_round(void)
     }
     world.writing = false;
     ch_gather_wait(&troubles);
-    pass_time(8 * CH_S); /* until servers have heard of a rule whose master has crashed */
+    /* A process may still find its lock lost, and servers hear late of a crashed master's rule. */
+    for (int second = 0; second < 8; second++, revive())
+        pass_time(CH_S);
     for (int i = 0; i < VIEWS_AT_ONCE; i++)
         check_view(TEXT("v%d", i), world.views[i]);
 }
