@@ -22,7 +22,7 @@ if(TARGET strata AND TARGET bench_calls)
     NEEDS programs bench_calls LABEL process LAYER chassis SLOW BENCH TIMEOUT 300)
   # The suites that need no network namespaces. In the second round, each side resumes.
   strata_check(process_calls_suites COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR}
-    --suites postgres,bigtable,idle --queryservers 2 --forwarded yes --rows 100 --table-rows 1000
+    --suites bigtable,idle --forwarded yes --rows 100 --table-rows 1000
     --rounds 2 --seconds 0.02
     NEEDS programs bench_calls LABEL process LAYER chassis SLOW BENCH TIMEOUT 600)
   strata_check(process_calls_orders COMMAND ${CMAKE_CURRENT_LIST_DIR}/orders/test ${CMAKE_BINARY_DIR}

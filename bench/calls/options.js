@@ -7,7 +7,6 @@ const { parseBuild } = require('./cluster');
 const USAGE = `usage: bench/calls/run [NAME=]DIR... [FLAGS]
 DIR is a build directory, or a directory of programs. Ratios compare with the first.
   --suites all                    or some of these, each on three machines:
-                                    postgres  upserts, lookups and queries beside PostgreSQL with a synchronous standby
                                     bigtable  reads, writes and scans beside Google's emulator
                                     tls       a secured cluster beside a plain one
                                     idle      the CPU time and wake-ups of a cluster without calls
@@ -16,8 +15,8 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
                                     shards      upserts and queries in a database of three shards, beside one of one shard
   --suites orders|table           one suite with much data, random keys and deferred work. It takes --generator and these:
     --rows 1000000                  orders, or Bigtable rows of --table-value-bytes. Several numbers take turns: 500000,5000000
-    --operations all                or some. orders: lookup, query, sort, count, sum, export, update, ycsb-a, ycsb-b, ycsb-e, index,
-                                    ranked, and load, which discards kept data if you name it. table: read, scan, write
+    --operations all                or some. orders: lookup, query, sort, count, sum, export, update, index, ranked,
+                                    and load, which discards kept data if you name it. table: read, scan, write
     --cache-bytes N                 each tabletserver's block cache; a row cache gets half. The default is each build's own
     --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
@@ -71,7 +70,7 @@ With or without --suites:
   --generator FILE                the default is bench_calls of the last DIR that has it
 A secured cluster of one machine leaves out what needs a second queryserver or tabletserver. KEEP=1 keeps the servers' files.`;
 
-const SUITES = ['postgres', 'bigtable', 'tls', 'idle'];
+const SUITES = ['bigtable', 'tls', 'idle'];
 const PRESSURE_SUITES = ['contention', 'shards'], PRESSURE_DEFAULTS = { rounds: '3', seconds: '1' };
 const OPERATIONS = ['empty', 'lookup', 'query', 'upsert', 'upsert-cold', 'upsert-new', 'mixed',
   'accounts-transfer', 'accounts-stepwise', 'accounts-increment', 'accounts-upsert', 'read', 'scan', 'write'];
@@ -93,7 +92,7 @@ const DEFAULTS = {
 const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
 // In the order in which they run: reads see the data as it was loaded, and no write maintains the index.
 const LARGE_OPERATIONS = new Map([
-  ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'export', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'ranked']],
+  ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'export', 'update', 'index', 'ranked']],
   ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
   ['vectors', ['load', 'nearest']],
   ['table', ['read', 'scan', 'write']]]);

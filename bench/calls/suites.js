@@ -5,24 +5,17 @@ const { contention } = require('./accounts/suite');
 const { Emulator } = require('./emulator');
 const { generate } = require('./generator');
 const options = require('./options');
-const { Postgres } = require('./postgres');
 const { sum, column, show, median, spread, ratios, series, titleOf, printTable, printComparison } = require('./report');
 const { shards } = require('./shards');
 const { Strata, CACHE_BYTES } = require('./strata');
 const { inTurns, compare } = require('./turns');
 
-const DATASTORE_LOADS = ['lookup', 'query', 'upsert'].flatMap(operation => [64, 1].map(outstanding => ({ operation, outstanding })));
-const TLS_LOADS = DATASTORE_LOADS.filter(({ operation, outstanding }) => operation !== 'query' && outstanding === 64);
+const TLS_LOADS = ['lookup', 'upsert'].map(operation => ({ operation, outstanding: 64 }));
 const BIGTABLE_LOADS = [{ operation: 'read', outstanding: 32 }, { operation: 'scan', outstanding: 2 }, { operation: 'write', outstanding: 32 }];
 const TABLE_PER_CACHE = 4, CACHE_BYTES_MIN = 1 << 16;
 const IDLE_SETTLING_ROUNDS = 2, IDLE_ROUND_FACTOR = 3; // of --seconds
 
 const chosen = suite => options.suites.includes(suite);
-
-function peers(Peer, loads) {
-  if (Peer.missing) console.log(Peer.missing);
-  return Peer.missing ? [] : [new Peer(loads)];
-}
 
 // A row of the summary, with a column for each build. `baseOf(side)` is what the side is divided by.
 function ratioRow(title, sides, load, figure, baseOf) {
@@ -34,35 +27,25 @@ function ratioRow(title, sides, load, figure, baseOf) {
   return row;
 }
 
-const peerRows = (peer, sides) => peer ? peer.loads.map(load => ratioRow(`rate / ${peer.name}`, sides, load, 'rate', () => peer)) : [];
-
-// The suites postgres and tls share their plain clusters.
-async function datastore() {
-  const loads = chosen('postgres') ? DATASTORE_LOADS : TLS_LOADS;
-  const postgres = chosen('postgres') ? peers(Postgres, loads) : [];
-  const plain = options.builds.map(build => new Strata(build, { loads }));
-  const secured = chosen('tls') ? options.builds.map(build => new Strata(build, { secured: true, loads: TLS_LOADS })) : [];
-  const sides = [...postgres, ...plain, ...secured];
+async function tls() {
+  const [plain, secured] = [false, true].map(secured => options.builds.map(build => new Strata(build, { secured, loads: TLS_LOADS })));
   console.log(`\n== Datastore: ${options.rows} entities with values of ${options['value-bytes']} bytes`);
-  await compare(sides);
-  printComparison(sides, loads);
-  const queries = loads.filter(({ operation }) => operation === 'query'), plainOf = side => plain[secured.indexOf(side)];
-  return [
-    ...peerRows(postgres[0], plain),
-    ...queries.map(load => ratioRow(`servers' CPU / ${options.builds[0].name}`, plain, load, 'cpu', () => plain[0])),
-    ...chosen('tls') ? TLS_LOADS.map(load => ratioRow('rate with TLS / plain', secured, load, 'rate', plainOf)) : [],
-  ];
+  await compare([...plain, ...secured]);
+  printComparison([...plain, ...secured], TLS_LOADS);
+  return TLS_LOADS.map(load => ratioRow('rate with TLS / plain', secured, load, 'rate', side => plain[secured.indexOf(side)]));
 }
 
 async function bigtable() {
   const share = Math.floor(options['table-rows'] * options['table-value-bytes'] / TABLE_PER_CACHE);
   const cacheBytes = Math.max(CACHE_BYTES_MIN, Math.min(CACHE_BYTES, share));
-  const emulator = peers(Emulator, BIGTABLE_LOADS), clusters = options.builds.map(build => new Strata(build, { cacheBytes, loads: BIGTABLE_LOADS }));
+  if (Emulator.missing) console.log(Emulator.missing);
+  const emulator = Emulator.missing ? [] : [new Emulator(BIGTABLE_LOADS)];
+  const clusters = options.builds.map(build => new Strata(build, { cacheBytes, loads: BIGTABLE_LOADS }));
   console.log(`\n== Bigtable: ${options['table-rows']} rows of ${options['table-value-bytes']} bytes, ` +
     `at one server with a block cache of ${show(clusters[0].cacheBytes / 2 ** 20)} MiB`);
   await compare([...emulator, ...clusters]);
   printComparison([...emulator, ...clusters], BIGTABLE_LOADS);
-  return peerRows(emulator[0], clusters);
+  return emulator.flatMap(peer => BIGTABLE_LOADS.map(load => ratioRow(`rate / ${peer.name}`, clusters, load, 'rate', () => peer)));
 }
 
 // A cluster that has just started is not idle, so here the builds run one after another.
@@ -91,7 +74,7 @@ async function idle() {
 
 async function runSuites() {
   const rows = [];
-  if (chosen('postgres') || chosen('tls')) rows.push(...await datastore());
+  if (chosen('tls')) rows.push(...await tls());
   if (chosen('bigtable')) rows.push(...await bigtable());
   if (chosen('idle')) rows.push(...await idle());
   if (chosen('contention')) await contention();

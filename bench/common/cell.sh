@@ -8,8 +8,6 @@ up() {
   "$strata" up --datastore-port 0 --bigtable-port 0 "$@" >/dev/null
   eval "$("$strata" env)"
 }
-# stack FLAGS…: a load on Datastore's door.
-stack() { "$build/bin/bench_stack" "$DATASTORE_EMULATOR_HOST" "$@"; }
 
 before_end() { :; } # a script that starts processes of its own ends them here
 finish() {

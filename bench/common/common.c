@@ -1,8 +1,6 @@
 /* common.c: see common.h. */
 #include "common.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <malloc.h>
 #include <time.h>
 #include <unistd.h>
@@ -97,27 +95,4 @@ double bench_side_by_side(long fibers, ch_fiber_fn *fn, void *arg)
         ch_gather_add(&gather, fn, arg);
     ch_gather_wait(&gather);
     return bench_now_s() - begin;
-}
-
-double bench_disk_floor(const char *dir, size_t file_bytes, size_t bytes, double seconds,
-                        struct ch_histogram *ns)
-{
-    char path[300], *data = calloc(1, file_bytes);
-    snprintf(path, sizeof(path), "%s/floor", dir);
-    int fd = open(path, O_CREAT | O_RDWR | O_TRUNC, 0644);
-    if (fd < 0 || write(fd, data, file_bytes) < 0 || fsync(fd) < 0)
-        bench_must(base_status_errno(errno, path));
-    memset(data, 'x', bytes);
-    double begin = bench_now_s(), last = begin;
-    for (size_t at = 0; last < begin + seconds; at = (at + bytes) % file_bytes) {
-        if (pwrite(fd, data, bytes, (off_t)at) < 0 || fdatasync(fd) < 0)
-            bench_must(base_status_errno(errno, path));
-        double now = bench_now_s();
-        ch_observe(ns, (uint64_t)((now - last) * 1e9));
-        last = now;
-    }
-    free(data);
-    close(fd);
-    unlink(path);
-    return last - begin;
 }

@@ -40,9 +40,4 @@ void bench_sort(double *values, size_t count); /* ascending */
 /* Runs `fn` on so many fibers. Returns the seconds until the last one has ended. */
 double bench_side_by_side(long fibers, ch_fiber_fn *fn, void *arg) CH_WAITS;
 
-/* Writes and syncs `bytes` at a time, in place, in a file of `file_bytes` that it makes in `dir`.
- * Each one's time goes into `ns`. Returns the seconds that all took. */
-double bench_disk_floor(const char *dir, size_t file_bytes, size_t bytes, double seconds,
-                        struct ch_histogram *ns);
-
 #endif

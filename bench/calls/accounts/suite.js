@@ -87,7 +87,7 @@ function rowOf(side, mode, title, first) {
 
 async function contention() {
   const sides = options.builds.map(build => new AccountsStrata(build));
-  if (Postgres.suitsGenerator()) sides.push(new AccountsPostgres([]));
+  if (Postgres.suitsGenerator()) sides.push(new AccountsPostgres());
   else console.log("PostgreSQL is left out: it needs Debian's package postgresql, and a build with libpq-dev");
   for (const side of sides) side.results = {};
   await inTurns(sides, turn);

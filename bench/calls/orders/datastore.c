@@ -91,11 +91,6 @@ static void *message_of(struct base_arena *arena, const char *project,
                               project, order->customer, project, request->bound);
         return ds_request(arena, method, QUERY(OF_CUSTOMER, "'order': [%s]"), project,
                           order->customer, request->verb == ORDER_RANKED ? BY_TOTAL : "");
-    case ORDER_SCAN:
-        return ds_request(
-            arena, method,
-            QUERY(FILTER("__key__", "GREATER_THAN_OR_EQUAL", KEY_VALUE), "'limit': %zu"), project,
-            project, order->id, request->count);
     case ORDER_TOP:
         return ds_request(arena, method,
                           QUERY(TOTAL_BELOW, "'order': [" BY_TOTAL "], 'limit': %zu"), project,

@@ -3,26 +3,24 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <math.h>
 #include <sys/param.h>
 #include <sys/random.h>
 #include <time.h>
 
 enum { CUSTOMER_ORDERS = 10, CITIES = 1000, TOTAL_MAX = 100000, LOAD_ORDERS = 500 };
-enum { TOP_ORDERS = 10, PERCENT_OF_OPTIONS = -1 };
+enum { TOP_ORDERS = 10 };
 enum { WARM_STRIDE = 10 }; /* fewer orders than an SSTable block or a page of PostgreSQL holds */
 static const uint64_t PRIME = 2654435761; /* multiplying by it permutes any smaller range */
 static const int64_t LOADED_US = 1600000000000000;
 /* A repriced order has an `updated` above REPRICED_US. Its total keeps its remainder by PRICE_STEP,
  * so a sum can be checked beside writers. */
 static const int64_t REPRICED_US = 4000000000000000, PRICE_STEP = 1000;
-static const double ZIPF_EXPONENT = 0.99; /* YCSB's */
 
 static const struct mix {
     const char *name;
-    enum { UNIFORM, ZIPFIAN, EVERY_ORDER, EVERY_BLOCK, PERMUTED } keys;
+    enum { UNIFORM, EVERY_ORDER, EVERY_BLOCK, PERMUTED } keys;
     enum order_verb verb, other;
-    int other_percent;
+    bool is_mixed;  /* --update-percent of its calls have the other verb */
     bool is_steady; /* its requests have a bound, and the orders may have been repriced */
 } MIXES[] = {
     { "orders-load", EVERY_ORDER, ORDER_PUT },
@@ -35,12 +33,9 @@ static const struct mix {
     { "orders-update", UNIFORM, ORDER_UPDATE },
     { "orders-count", UNIFORM, ORDER_COUNT },
     { "orders-sum", UNIFORM, ORDER_SUM },
-    { "orders-ycsb-a", ZIPFIAN, ORDER_LOOKUP, ORDER_UPDATE, 50 },
-    { "orders-ycsb-b", ZIPFIAN, ORDER_LOOKUP, ORDER_UPDATE, 5 },
-    { "orders-ycsb-e", ZIPFIAN, ORDER_SCAN, ORDER_PUT, 5 },
     { "steady-update", PERMUTED, ORDER_REPRICE },
     { "steady-lookup", UNIFORM, ORDER_LOOKUP },
-    { "steady-mixed", UNIFORM, ORDER_LOOKUP, ORDER_REPRICE, PERCENT_OF_OPTIONS },
+    { "steady-mixed", UNIFORM, ORDER_LOOKUP, ORDER_REPRICE, .is_mixed = true },
     { "steady-query", UNIFORM, ORDER_QUERY, .is_steady = true },
     { "steady-top", UNIFORM, ORDER_TOP, .is_steady = true },
     { "steady-count", UNIFORM, ORDER_COUNT, .is_steady = true },
@@ -98,21 +93,12 @@ struct order order_make(long rows, int64_t id, int64_t updated)
 
 /* ---- calls ---- */
 
-/* Inverts the integral of Zipf's density, and scatters the popular rows over the table. */
-static uint64_t zipfian(struct orders *self, uint64_t rows)
-{
-    double power = 1 - ZIPF_EXPONENT, low = pow(0.5, power), high = pow((double)rows + 0.5, power);
-    double rank = pow(low + erand48(self->random) * (high - low), 1 / power);
-    return (uint64_t)llround(rank) * PRIME % rows;
-}
-
 static void call_choose(struct orders *self, struct call *call, uint64_t *position)
 {
     const struct mix *mix = self->mix;
     uint64_t rows = (uint64_t)self->options->rows, row,
              count = mix->verb == ORDER_TOP ? TOP_ORDERS : 1;
-    long percent = mix->other_percent == PERCENT_OF_OPTIONS ? self->options->update_percent
-                                                            : mix->other_percent;
+    long percent = mix->is_mixed ? self->options->update_percent : 0;
     call->verb = nrand48(self->random) % 100 < percent ? mix->other : mix->verb;
     if (mix->keys == EVERY_ORDER) {
         row = (*position)++ * LOAD_ORDERS;
@@ -122,14 +108,8 @@ static void call_choose(struct orders *self, struct call *call, uint64_t *positi
     } else if (mix->keys == PERMUTED) {
         count = WORKLOAD_COMMIT_ROWS;
         row = ((uint64_t)self->options->first_row + (*position)++ * count) % rows;
-    } else if (call->verb == ORDER_PUT) {
-        row = rows + (*position)++;
     } else {
-        row = mix->keys == ZIPFIAN ? zipfian(self, rows) : (uint64_t)nrand48(self->random) % rows;
-    }
-    if (call->verb == ORDER_SCAN) {
-        count = 1 + (uint64_t)nrand48(self->random) % ORDERS_IN_ANSWER_MAX;
-        count = MIN(count, rows - row);
+        row = (uint64_t)nrand48(self->random) % rows;
     }
     call->key = row + 1;
     call->count = call->verb == ORDER_QUERY || call->verb == ORDER_RANKED ? CUSTOMER_ORDERS : count;
@@ -164,7 +144,7 @@ static bool belongs(const struct orders *self, const struct call *call, size_t p
     uint64_t rows = (uint64_t)self->options->rows, id = (uint64_t)order->id;
     if (call->follows_update && order->updated < self->begun_us)
         return false;
-    if (call->verb == ORDER_LOOKUP || call->verb == ORDER_SCAN)
+    if (call->verb == ORDER_LOOKUP)
         return id == call->key + place;
     if (call->verb == ORDER_TOP)
         return place == 0 || (order[-1].total >= order->total && order[-1].id != order->id);

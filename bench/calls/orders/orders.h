@@ -26,7 +26,6 @@ enum order_verb {
     ORDER_LOOKUP,
     ORDER_QUERY,  /* for the orders of this one's customer, by id */
     ORDER_RANKED, /* the same by descending total and id, with or without the composite index */
-    ORDER_SCAN,   /* `count` orders by id, from this one on */
     ORDER_TOP,    /* the `count` orders with the highest totals */
     ORDER_COUNT,
     ORDER_SUM, /* of the totals */

@@ -17,7 +17,7 @@ const BUFFER_BYTES_MIN = 16 << 20, BUFFER_BYTES_MAX = os.totalmem() / 4;
 class OrdersPostgres extends Postgres {
   // It gets as much memory for buffers as the caches of `cluster` have, whose first turn comes earlier.
   constructor(rows, cluster) {
-    super([]);
+    super();
     if (!Postgres.suitsGenerator())
       throw new Error("PostgreSQL needs Debian's package postgresql, and a build with libpq-dev. Install them, or give --postgres no");
     Object.assign(this, { rows, cluster, data: new Data(`PostgreSQL-${rows}-orders`) });

@@ -13,7 +13,6 @@ static const char *const STATEMENTS[] = {
     [ORDER_LOOKUP] = "SELECT id, doc FROM orders WHERE id = $1",
     [ORDER_QUERY] = (OF_CUSTOMER "ORDER BY id"),
     [ORDER_RANKED] = (OF_CUSTOMER "ORDER BY (doc -> 'total')::bigint DESC, id DESC"),
-    [ORDER_SCAN] = "SELECT id, doc FROM orders WHERE id >= $1 ORDER BY id LIMIT $2",
     [ORDER_TOP] = "SELECT id, doc FROM orders ORDER BY (doc -> 'total')::bigint DESC LIMIT 10",
     [ORDER_COUNT] = "SELECT count(*) FROM orders",
     [ORDER_SUM] = "SELECT sum((doc -> 'total')::bigint) FROM orders",
@@ -59,9 +58,6 @@ static void encode(const struct workload_options *options, const struct order_re
     case ORDER_QUERY:
     case ORDER_RANKED:
         base_buf_printf(out, "%s", order->customer);
-        break;
-    case ORDER_SCAN:
-        base_buf_printf(out, "%" PRId64 "%c%zu", order->id, 0, request->count);
         break;
     case ORDER_COUNT:
     case ORDER_SUM:

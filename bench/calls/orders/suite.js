@@ -23,7 +23,7 @@ const { printResult, printSummary } = require('./report');
 const { OrdersStrata, TableStrata } = require('./strata');
 
 const OUTSTANDING = { load: 8, count: 1, sum: 1, nearest: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
-const WRITING = ['load', 'update', 'ycsb-a', 'ycsb-b', 'ycsb-e', 'index', 'write'];
+const WRITING = ['load', 'update', 'index', 'write'];
 // A tablet may put off compactions for some seconds after bulk writes, and merges its files once none is newer than a minute.
 // With few rows, that work is not worth the wait.
 const BULK = ['index', 'write'], BULK_QUIET_S = 7, RESTART_QUIET_S = 2, MERGE_AFTER_S = 60, WAITING_ROWS_MIN = 100000;
