@@ -5,7 +5,7 @@ const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const { execute } = require('./host');
 const options = require('./options');
-const { column, show, median, spread, ratios, printTable } = require('./report');
+const { column, show, median, spread, ratios, save, printTable } = require('./report');
 const { Strata } = require('./strata');
 const { inTurns } = require('./turns');
 
@@ -62,6 +62,7 @@ async function runBulk(works) {
     side.warm(options['quiet-operation']);
     for (const work of new Set(['import', ...works])) results.push({ side, work, ...await workRound(side, work, round) });
   });
+  for (const { side, work, ...figures } of results) save(`${side.name}: ${work}`, figures);
   const row = rounds => ({
     '': `${rounds[0].work}, ${rounds[0].side.name}`,
     'quiet p99, us': spread(column(rounds, 'quiet')),

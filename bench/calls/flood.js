@@ -7,7 +7,7 @@ const { runBulk, WORKS } = require('./bulk');
 const { generatorArguments } = require('./generator');
 const { retry, peakMiB } = require('./host');
 const options = require('./options');
-const { column, show, median, spread, ratios, printTable } = require('./report');
+const { column, show, median, spread, ratios, save, printTable } = require('./report');
 const { Strata } = require('./strata');
 const { inTurns } = require('./turns');
 
@@ -80,6 +80,7 @@ async function runFloods() {
       if (round === 0) await side.fillEntities(FLOODING_PROJECT);
       side.warm(options['quiet-operation']);
       results.get(side).push(await floodRound(side, sender));
+      save(`${side.name}: ${sender}`, results.get(side).at(-1));
     });
     printFlood(results, sender);
   }

@@ -1,5 +1,6 @@
 // report.js: turns the generator's reports into figures, and prints them as tables.
 'use strict';
+const fs = require('fs');
 
 const SERVERS = ['queryserver', 'txserver', 'tabletserver', 'blockserver'];
 
@@ -22,6 +23,13 @@ const spread = values => `${show(median(values))} (${show(Math.min(...values))}-
 // The turns of one round ran close in time, so their ratios vary less than their values.
 const ratios = (values, base) => values.map((value, round) => value / base[round]);
 
+// Keeps one round's figures for the performance page, if ../run has named a file for them.
+function save(name, figures) {
+  if (!process.env.BENCH_RESULTS) return;
+  const line = JSON.stringify({ name, ...figures }, (_, value) => value === Infinity ? 'Infinity' : value);
+  fs.appendFileSync(process.env.BENCH_RESULTS, `${line}\n`);
+}
+
 // Each row is an object from headings to texts.
 function printTable(title, rows) {
   const headings = [...new Set(rows.flatMap(Object.keys))].filter(heading => rows.some(row => row[heading]));
@@ -42,6 +50,9 @@ const FIGURES = {
   port: result => perCall(result, 'cpu_s', process => process.hasPort) * 1e6,
   generator: result => result.cpu_s * 1e6 / result.done,
 };
+
+const saveRound = (name, result) => save(name, {
+  ...Object.fromEntries(Object.entries(FIGURES).map(([figure, of]) => [figure, of(result)])), done: result.done, 'gave up': result.gave_up });
 
 // One figure in each round.
 const series = (side, load, figure) => side.results.get(load).rounds.map(FIGURES[figure]);
@@ -94,4 +105,5 @@ function printComparison(sides, loads) {
 }
 
 module.exports = {
-  FIGURES, SERVERS, perCall, sum, column, show, showMiB, median, spread, ratios, series, titleOf, printTable, printMemory, printComparison };
+  FIGURES, SERVERS, perCall, sum, column, show, showMiB, median, spread, ratios, series, titleOf, save, saveRound,
+  printTable, printMemory, printComparison };

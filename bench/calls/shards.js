@@ -5,12 +5,15 @@ const { warmUpFlags } = require('./generator');
 const { retry } = require('./host');
 const options = require('./options');
 const { settle } = require('./orders/measure');
-const { FIGURES, SERVERS, perCall, show, median, spread, ratios, titleOf, printTable } = require('./report');
+const { FIGURES, SERVERS, perCall, show, median, spread, ratios, titleOf, saveRound, printTable } = require('./report');
 const { Strata, keyOf } = require('./strata');
 const { inTurns } = require('./turns');
 
 const SHARDS = { whole: 1, sharded: 3 }, PROJECTS = Object.keys(SHARDS);
-const LOADS = ['query', 'mixed', 'upsert'].flatMap(operation => [64, 1].map(outstanding => ({ operation, outstanding })));
+const LOADS = [
+  ...['query', 'upsert'].flatMap(operation => [64, 1].map(outstanding => ({ operation, outstanding }))),
+  { operation: 'accounts-transfer', outstanding: 1 }];
+const SECOND_ACCOUNT = 'accounts-transfer-2/2'; // The first stays in the last third.
 
 class ShardedStrata extends Strata {
   constructor(build) {
@@ -39,6 +42,7 @@ class ShardedStrata extends Strata {
       const from = `Bench/'${keyOf(options.rows * part / SHARDS.sharded)}'`;
       this.cluster.strata('groups', 'move', from, '-', String((first + part) % SHARDS.sharded), '--project', 'sharded');
     }
+    this.cluster.strata('groups', 'move', SECOND_ACCOUNT, '-', String(first % SHARDS.sharded), '--project', 'sharded');
     this.isFilled = true;
   }
 
@@ -63,8 +67,9 @@ async function turn(side, round) {
   for (const load of LOADS) {
     for (const project of round % 2 ? [...PROJECTS].reverse() : PROJECTS) {
       await settle(side);
-      if (load.operation !== 'upsert') side.generate({ project, ...warmUpFlags('query') });
+      if (load.operation === 'query') side.generate({ project, ...warmUpFlags('query') });
       side.results.get(load)[project].push(side.generate({ ...load, project }, side.processes()));
+      saveRound(`${project}: ${titleOf(load)}`, side.results.get(load)[project].at(-1));
       side.checkPlacement(project);
     }
   }
@@ -83,7 +88,7 @@ function rowOf(side, load, project) {
 async function shards() {
   const sides = options.builds.map(build => new ShardedStrata(build));
   await inTurns(sides, turn);
-  console.log(`\n== Shards: ${options.rows} entities. "mixed" is queries with 5 % upserts.`);
+  console.log(`\n== Shards: ${options.rows} entities. With three shards, a transfer is a two-phase commit.`);
   for (const load of LOADS) printTable(`${titleOf(load)}; times in us`, sides.flatMap(side => PROJECTS.map(project => rowOf(side, load, project))));
 }
 

@@ -5,7 +5,7 @@ const { contention } = require('./accounts/suite');
 const { Emulator } = require('./emulator');
 const { generate } = require('./generator');
 const options = require('./options');
-const { sum, column, show, median, spread, ratios, series, titleOf, printTable, printComparison } = require('./report');
+const { sum, column, show, median, spread, ratios, series, titleOf, save, printTable, printComparison } = require('./report');
 const { shards } = require('./shards');
 const { Strata, CACHE_BYTES } = require('./strata');
 const { inTurns, compare } = require('./turns');
@@ -65,6 +65,7 @@ async function idle() {
     const figures = isChosen => [['cpu_s', 100], ['switches', 1]].map(([name, factor]) =>
       rounds.map(round => factor * sum(column(round.processes.filter(isChosen), name)) * 1e6 / (round.end_us - round.begin_us)));
     [cpu[build.name], switches[build.name]] = figures(() => true).map(spread);
+    for (const percent of figures(() => true)[0]) save(`${build.name}: idle`, { percent });
     for (const kind of new Set(column(rounds[0].processes, 'kind')))
       (details[kind] ??= { '': kind })[build.name] = figures(process => process.kind === kind).map(median).map(show).join(' / ');
   }

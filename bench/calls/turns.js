@@ -11,6 +11,7 @@
 const { setTimeout: sleep } = require('timers/promises');
 const { peakMiB, limitMiB } = require('./host');
 const options = require('./options');
+const { saveRound, titleOf } = require('./report');
 
 const opened = new Set();
 
@@ -70,6 +71,7 @@ async function compare(sides) {
       const results = side.results.get(load);
       if (load.operation !== side.loads[index - 1]?.operation) side.warm(load.operation);
       results.rounds.push(await measure(side, load));
+      saveRound(`${side.name}: ${titleOf(load)}`, results.rounds.at(-1));
       if (round === options.rounds - 1) results.traced = await measure(side, { ...load, traced: true });
     }
   });

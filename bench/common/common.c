@@ -1,6 +1,7 @@
 /* common.c: see common.h. */
 #include "common.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <time.h>
 #include <unistd.h>

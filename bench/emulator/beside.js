@@ -10,6 +10,7 @@ const http2 = require('http2');
 const net = require('net');
 const os = require('os');
 const { setTimeout: sleep } = require('timers/promises');
+const { save } = require('../calls/report');
 
 const [strata, rounds, idleSeconds] = process.argv.slice(2);
 const GOOGLE = '/usr/lib/google-cloud-sdk/platform', HOST = '127.0.0.1';
@@ -156,6 +157,7 @@ async function main() {
   }
   line(`medians of ${rounds} rounds`, COLUMNS.map(([title]) => title));
   for (const [i, { name }] of emulators.entries()) {
+    for (const one of turns[i]) save(name, Object.fromEntries(COLUMNS.map(([title], column) => [title, one[column]])));
     line(name, COLUMNS.map(([, digits], column) => median(turns[i].map((one) => one[column])).toFixed(digits)));
   }
 }

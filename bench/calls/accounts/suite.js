@@ -5,7 +5,7 @@ const { retry } = require('../host');
 const options = require('../options');
 const { measureCalls } = require('../orders/measure');
 const { Postgres } = require('../postgres');
-const { FIGURES, sum, column, show, median, spread, ratios, printTable } = require('../report');
+const { FIGURES, sum, column, show, median, spread, ratios, saveRound, printTable } = require('../report');
 const { Strata } = require('../strata');
 const { inTurns } = require('../turns');
 
@@ -69,6 +69,7 @@ async function turn(side) {
   for (const { title, queryservers = options.queryservers, ...flags } of LOADS) {
     for (const mode of side.modes) {
       (side.results[title + mode] ??= []).push(await side.measure(flags, mode, queryservers));
+      saveRound(`${mode || side.name}: ${flags.operation} ${flags.accounts}`, side.results[title + mode].at(-1));
       await sleep(0); // lets a signal's handler run
     }
   }

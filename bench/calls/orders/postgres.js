@@ -64,8 +64,13 @@ class OrdersPostgres extends Postgres {
     return this.sql(IS_SETTLED) === 't';
   }
 
+  dataBytes() {
+    return Number(this.sql("SELECT pg_total_relation_size('orders')"));
+  }
+
   describe() {
-    return `${showMiB(this.sql("SELECT pg_total_relation_size('orders')"))} of table and indexes; ${showMiB(this.bufferBytes)} of shared buffers`;
+    this.cacheBytes = this.bufferBytes;
+    return `${showMiB(this.dataBytes())} of table and indexes; ${showMiB(this.bufferBytes)} of shared buffers`;
   }
 
   rest() {

@@ -1,6 +1,6 @@
 // report.js: prints the results of the suites orders, vectors and table.
 'use strict';
-const { sum, show, median, spread, printTable } = require('../report');
+const { sum, show, median, spread, save, printTable } = require('../report');
 
 const KINDS = ['queryserver', 'txserver', 'tabletserver', 'compactor', 'blockserver', 'primary', 'standby'];
 const isWhole = operation => ['load', 'count', 'sum', 'export', 'index', 'nearest'].includes(operation);
@@ -23,6 +23,7 @@ function figuresOf(side, operation, result) {
 }
 
 function printResult(side, operation, result) {
+  save(`${side.name}: ${operation}`, figuresOf(side, operation, result));
   const figures = Object.entries(figuresOf(side, operation, result)).map(([name, value]) => `${name} ${show(value)}`);
   console.log(`${side.name}: ${operation}, at ${Math.round(process.uptime())} s: ${figures.join('; ')}`);
 }

@@ -64,6 +64,10 @@ class LargeStrata {
       `the row cache ${showMiB(Math.max(...tx('strata_txlayer_cache_bytes')))} of ${showMiB(rows)}`;
   }
 
+  dataBytes() {
+    return this.cluster.metric('tabletserver', 'strata_tablet_file_bytes');
+  }
+
   processes() {
     return this.cluster.processes();
   }

@@ -8,14 +8,15 @@
 //   exportTo(file), buildIndex()
 //   allowSort(allowed)  optional: whether a query may do without its index
 //   isSettled()         whether no deferred work is due
-//   describe()          the sizes of its data and caches
+//   describe()          the sizes of its data and caches, as text. It also sets `cacheBytes`
+//   dataBytes()         the size of one copy of its data
 'use strict';
 const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const { generate, generatorArguments } = require('../generator');
 const { execute, retry } = require('../host');
 const options = require('../options');
-const { printMemory } = require('../report');
+const { printMemory, save } = require('../report');
 const { opened, inTurns, noteMemory } = require('../turns');
 const { settle, measureCalls, measureCommand } = require('./measure');
 const { OrdersPostgres } = require('./postgres');
@@ -111,6 +112,7 @@ async function turn(side) {
   await settle(side);
   await execute(options.generator, generatorArguments(flagsOf(side, WARM_UP[suite])));
   console.log(`${side.name}: ${side.description = side.describe()}`);
+  save(`${side.name}: sizes`, { 'data, MiB': side.dataBytes() / 2 ** 20, 'caches, MiB': side.cacheBytes / 2 ** 20 });
   for (const operation of operations) {
     try {
       record(side, operation, await measure(side, operation));

@@ -1,7 +1,7 @@
 // report.js: keeps and prints the results of the suite steady. A result maps headings to numbers.
 'use strict';
 const options = require('../options');
-const { column, show, median, spread, printTable } = require('../report');
+const { column, show, median, spread, save, printTable } = require('../report');
 
 const READ_FIGURES = {
   'CPU, us': "the servers' CPU in us for a read at saturation; beside the writers it includes theirs",
@@ -17,6 +17,7 @@ const valuesOf = (side, name, heading) => column(side.results[name] ?? [], headi
 function record(side, name, result) {
   const figures = Object.entries(result).filter(([, value]) => Number.isFinite(value));
   (side.results[name] ??= []).push(Object.fromEntries(figures));
+  save(`${side.name}: ${name}`, Object.fromEntries(figures));
   console.log(`${side.name}: ${name}, at ${Math.round(process.uptime())} s: ${figures.map(([heading, value]) => `${heading} ${show(value)}`).join('; ')}`);
 }
 

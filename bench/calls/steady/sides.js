@@ -42,7 +42,6 @@ class SteadyStrata extends OrdersStrata {
   expired = () => this.cluster.metric('queryserver', 'strata_queryapi_expired_total');
   cachedScans = () => this.cluster.metric('txserver', 'strata_txlayer_cached_scans_total');
   rowsRead = () => this.cluster.metric('tabletserver', 'strata_tablet_rows_read_total');
-  dataBytes = () => this.cluster.metric('tabletserver', 'strata_tablet_file_bytes');
 }
 
 class SteadyPostgres extends OrdersPostgres {
@@ -54,7 +53,6 @@ class SteadyPostgres extends OrdersPostgres {
   writtenBytes = () => ({ logs: { WAL: 2 * this.sql("SELECT pg_current_wal_lsn() - '0/0'") } }); // with the standby's
   cachedScans = () => NaN;
   rowsRead = () => NaN;
-  dataBytes = () => Number(this.sql("SELECT pg_total_relation_size('orders')"));
 }
 
 function makeSides() {
