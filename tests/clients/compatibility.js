@@ -45,7 +45,7 @@ function page(bigtable) {
     ...lines(['Code', 'When', 'Example'], table.errors.map(error => [error.code, cell(error.when), code(error.text)])),
     '',
     '## Bigtable',
-    'Strata serves google.bigtable.v2 and google.bigtable.admin.v2. The first column lists every method that the test of a statement calls, including its setup. "Only stored" means that Strata keeps and returns a setting, which has no effect.',
+    'Strata serves google.bigtable.v2 and google.bigtable.admin.v2. "Only stored" means that Strata keeps and returns a setting, which has no effect.',
     ...sectionLines(bigtable, 'Methods', methods => methods),
     '',
   ].join('\n');

@@ -1,5 +1,5 @@
 // Bigtable's half of docs/reference/compatibility.md; ../compatibility.js runs it. The rows tell one story, from a new instance to its deletion. A row
-// on the page names the methods that its check has called, and every method must be in a row.
+// names the methods that it is about. Its check must call them, and every method must be in a row.
 const { assert, check, refuses, until } = require('../check');
 const { call, called, methods, operate } = require('./api');
 
@@ -34,10 +34,11 @@ async function allRefuse(names, text, request) {
   for (const name of methods.keys()) if (names.test(name)) await refuses(12, text, () => call(name, request));
 }
 
-// [what Strata does, the check, what the public service does instead]
+// [the methods, what Strata does, the check, what the public service does instead]
 const sections = {
   Instances: [
-    ['Instances are stored. A table may also be created in an unknown instance.', async () => {
+    ['CreateInstance UpdateInstance PartialUpdateInstance GetInstance ListInstances',
+      'Instances are stored. A table may also be created in an unknown instance.', async () => {
       await operate('CreateInstance', { parent: project, instance_id: 'compat', instance: { display_name: 'First' }, clusters: { 'cluster-a': nodes } });
       await call('UpdateInstance', { name: instance, display_name: 'Second', type: 'PRODUCTION' });
       await operate('PartialUpdateInstance', { instance: { name: instance, labels: { a: 'b' } }, ...mask('labels') });
@@ -46,20 +47,22 @@ const sections = {
       same(ids((await call('ListInstances', { parent: project })).instances), ['compat']);
       await call('CreateTable', { parent: `${project}/instances/unknown`, table_id: 't' });
     }, 'needs the instance first'],
-    ['Bigtable clusters are only stored. The same tablets serve all of them.', async () => {
+    ['CreateCluster UpdateCluster PartialUpdateCluster GetCluster ListClusters DeleteCluster',
+      'Bigtable clusters are only stored. The same tablets serve all of them.', async () => {
       const { name } = await operate('CreateCluster', { parent: instance, cluster_id: 'cluster-b', cluster: nodes });
       same((await operate('UpdateCluster', { name, serve_nodes: 2 })).serve_nodes, 2);
       await operate('PartialUpdateCluster', { cluster: { name, serve_nodes: 3 }, ...mask('serve_nodes') });
       same((await call('ListClusters', { parent: instance })).clusters.map(one => one.serve_nodes), [1, 3]);
       await deletes('Cluster', name);
     }, 'gives each its own nodes and copy of the data'],
-    ['App profiles are only stored.', async () => {
+    ['CreateAppProfile UpdateAppProfile GetAppProfile ListAppProfiles DeleteAppProfile',
+      'App profiles are only stored.', async () => {
       const { name } = await call('CreateAppProfile', { parent: instance, app_profile_id: 'web', app_profile: { multi_cluster_routing_use_any: {} } });
       await operate('UpdateAppProfile', { app_profile: { name, description: 'new' }, ...mask('description') });
       same((await call('ListAppProfiles', { parent: instance })).app_profiles.map(one => one.description), ['new']);
       await deletes('AppProfile', name);
     }, 'routes requests by them'],
-    ['All admin methods are also served by REST, at Google\'s URLs.', async () => {
+    ['REST', 'All admin methods are also served by REST, at Google\'s URLs.', async () => {
       const rest = async (method, path, body, code = 200) => {
         const reply = await fetch(`http://${process.env.BIGTABLE_EMULATOR_HOST}/v2/${path}`, { method, body: body && JSON.stringify(body) }), text = await reply.text();
         same(reply.status, code, text);
@@ -80,8 +83,9 @@ const sections = {
       for (const made of [`${cluster}/backups/rest`, tableOf('rest')]) await rest('DELETE', made);
       await rest('GET', `${instance}/things`, undefined, 404);
     }],
-    ['Lists the instance\'s busiest tablets.', async () => same((await call('ListHotTablets', { parent: 'projects/clusters/instances/compat/clusters/c' })).hot_tablets, [])],
-    ['[Logical views](../guide/sql.md#logical-views) are checked when they are written, and have an etag and deletion protection.', async () => {
+    ['ListHotTablets', 'Lists the instance\'s busiest tablets.', async () => same((await call('ListHotTablets', { parent: 'projects/clusters/instances/compat/clusters/c' })).hot_tablets, [])],
+    ['CreateLogicalView UpdateLogicalView GetLogicalView ListLogicalViews DeleteLogicalView',
+      '[Logical views](../guide/sql.md#logical-views) are checked when they are written, and have an etag and deletion protection.', async () => {
       const { name, etag } = await operate('CreateLogicalView', { parent: instance, logical_view_id: 'one', logical_view: { query: 'SELECT 1 AS n' } });
       await refuses(3, /Unrecognized name/, () => call('UpdateLogicalView', { logical_view: { name, query: 'SELECT n' }, ...mask('query') }));
       await operate('UpdateLogicalView', { logical_view: { name, etag, query: 'SELECT 2 AS n' }, ...mask('query') });
@@ -91,7 +95,8 @@ const sections = {
     }],
   ],
   Tables: [
-    ['Tables have families, initial splits and deletion protection, which also covers the families.', async () => {
+    ['CreateTable UpdateTable GetTable ListTables DeleteTable',
+      'Tables have families, initial splits and deletion protection, which also covers the families.', async () => {
       await create('t', {}, ['b', 'c']);
       const { name } = await create('u', { deletion_protection: true });
       same(ids((await call('ListTables', { parent: instance })).tables), ['t', 'u']);
@@ -100,7 +105,7 @@ const sections = {
       await operate('UpdateTable', { table: { name }, ...mask('deletion_protection') });
       await deletes('Table', name);
     }],
-    ['By REST, GetTable takes STATS_VIEW and returns [estimates](../guide/bigtable.md#table-statistics). FULL leaves them out.', async () => {
+    ['GetTable', 'By REST, GetTable takes STATS_VIEW and returns [estimates](../guide/bigtable.md#table-statistics). FULL leaves them out.', async () => {
       const { name } = await create('counted', { column_families: { f: {}, empty: {} } }, ['b']);
       const get = async (path, view = 'STATS_VIEW') => (await fetch(`http://${process.env.BIGTABLE_EMULATOR_HOST}/v2/${path}?alt=json&view=${view}`)).json();
       for (const [key, column, time] of [['a', 'x'], ['a', 'x', 2000], ['a', 'y'], ['a', 'z'], ['c', 'x']]) await write(key, set(column, 'v', time), { table_name: name });
@@ -110,15 +115,17 @@ const sections = {
       await deletes('Table', name);
       for (const [path, code] of [[name, 404], [`${instance}/tables`, 400], ['projects/strata/instances/strata/tables/txdata', 403]]) same((await get(path)).error.code, code);
     }],
-    ['A garbage collection rule applies from the next read.', async () => {
+    ['ModifyColumnFamilies', 'A garbage collection rule applies from the next read.', async () => {
       await write('a', set('x', 'old', 0));
       await write('a', set('x', '1'));
       same(await read(), 'a=1 a=old');
       await modify({ id: 'f', update: { gc_rule: { max_num_versions: 1 } } });
       same(await read(), 'a=1');
     }, 'returns such cells until it collects them'],
-    ['A table is consistent at once.', async () => assert((await call('CheckConsistency', { name: table, ...await call('GenerateConsistencyToken', { name: table }) })).consistent)],
-    ['IAM policies are only stored. [Credentials](../operate/security.md) decide who may call.', async () => {
+    ['GenerateConsistencyToken CheckConsistency',
+      'A table is consistent at once.', async () => assert((await call('CheckConsistency', { name: table, ...await call('GenerateConsistencyToken', { name: table }) })).consistent)],
+    ['SetIamPolicy GetIamPolicy TestIamPermissions',
+      'IAM policies are only stored. [Credentials](../operate/security.md) decide who may call.', async () => {
       const permissions = ['bigtable.tables.get'], bindings = [{ role: 'roles/bigtable.reader', members: ['user:a@example.com'] }];
       for (const [service, resource] of [['BigtableInstanceAdmin', instance], ['BigtableTableAdmin', table]]) {
         await call(`${service}.SetIamPolicy`, { resource, policy: { bindings } });
@@ -126,7 +133,8 @@ const sections = {
         same(await call(`${service}.TestIamPermissions`, { resource, permissions }), { permissions });
       }
     }, 'enforces the policies'],
-    ['An edition, tiered storage and a cluster\'s KMS key are only stored. Files are not encrypted, so no `encryption_info` is given.', async () => {
+    ['PartialUpdateInstance UpdateTable GetTable',
+      'An edition, tiered storage and a cluster\'s KMS key are only stored. Files are not encrypted, so no `encryption_info` is given.', async () => {
       const tiers = days => ({ tiered_storage_config: { infrequent_access: { include_if_older_than: { seconds: String(days * 86400) } } } });
       await operate('PartialUpdateInstance', { instance: { name: instance, edition: 'ENTERPRISE_PLUS' }, ...mask('edition') });
       same((await call('GetInstance', { name: instance })).edition, 'ENTERPRISE_PLUS');
@@ -135,7 +143,7 @@ const sections = {
       same((await call('GetTable', { name: table })).tiered_storage_config, tiers(30).tiered_storage_config);
       same((await call('GetTable', { name: table, view: 'ENCRYPTION_VIEW' })).cluster_states, { 'cluster-a': { replication_state: 'READY', encryption_info: [] } });
     }, 'applies them'],
-    ['The fields of a `row_key_schema` are columns in SQL.', async () => {
+    ['CreateTable UpdateTable', 'The fields of a `row_key_schema` are columns in SQL.', async () => {
       const field = (field_name, type = { string_type: {} }) => ({ field_name, type }), encoding = { delimited_bytes: { delimiter: B('#') } };
       const row_key_schema = { fields: [field('tenant'), field('id')], encoding }, name = tableOf('keyed');
       const update = (schema, ignore_warnings) => operate('UpdateTable', { table: { name, row_key_schema: schema }, ...mask('row_key_schema'), ignore_warnings });
@@ -155,16 +163,17 @@ const sections = {
       same(await columns(), ['other', 'f']);
       await call('DeleteTable', { name });
     }],
-    ['UNIMPLEMENTED.', () => allRefuse(/SchemaBundle/, /SchemaBundle/, { parent: table, name: table }), 'keeps schema bundles'],
+    ['CreateSchemaBundle UpdateSchemaBundle GetSchemaBundle ListSchemaBundles DeleteSchemaBundle',
+      'UNIMPLEMENTED.', () => allRefuse(/SchemaBundle/, /SchemaBundle/, { parent: table, name: table }), 'keeps schema bundles'],
   ],
   Data: [
-    ['Answers at once.', () => call('PingAndWarm', { name: instance })],
-    ['Each entry is atomic and has its own status. An unknown family fails all entries with NOT_FOUND.', async () => {
+    ['PingAndWarm', 'Answers at once.', () => call('PingAndWarm', { name: instance })],
+    ['MutateRows', 'Each entry is atomic and has its own status. An unknown family fails all entries with NOT_FOUND.', async () => {
       const entries = [['b', set('x', '2')], ['c', set('x', '3')], ['d', { set_cell: { family_name: 'none' } }]].map(([key, one]) => ({ row_key: B(key), mutations: [one] }));
       const codes = async some => (await call('MutateRows', { table_name: table, entries: some })).flatMap(reply => reply.entries).map(entry => entry.status.code || 0);
       same([await codes(entries), await codes(entries.slice(0, 2))], [[5, 5, 5], [0, 0]]);
     }],
-    ['A request may have up to 32 MiB. A cell may have up to 32 MiB less 64 KiB, also after appends.', async () => {
+    ['MutateRows', 'A request may have up to 32 MiB. A cell may have up to 32 MiB less 64 KiB, also after appends.', async () => {
       const { name: table_name } = await create('large');
       const send = (count, mutation) => call('MutateRows', { table_name, entries: [{ row_key: B('a'), mutations: [set('x', Buffer.alloc(11 << 20)), ...Array(count).fill(mutation)] }] });
       same((await send(20, set('y', Buffer.alloc(1 << 20))))[0].entries[0].status.code || 0, 0);
@@ -172,10 +181,10 @@ const sections = {
       await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('a')) } }));
       await call('DeleteTable', { name: table_name });
     }, 'takes cells of 100 MiB'],
-    ['A row\'s key is stored with each mutation, and these copies may take 16 MiB in one request. So a 4 KiB key allows 4,096 mutations.', () =>
+    ['MutateRow', 'A row\'s key is stored with each mutation, and these copies may take 16 MiB in one request. So a 4 KiB key allows 4,096 mutations.', () =>
       refuses(3, /4096/, () => call('MutateRow', { table_name: table, row_key: Buffer.alloc(4096, 'k'), mutations: Array(4097).fill({ delete_from_row: {} }) })),
     'allows 100,000 with any key'],
-    ['A regular expression gets RESOURCE_EXHAUSTED if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value.', async () => {
+    ['ReadRows', 'A regular expression gets RESOURCE_EXHAUSTED if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value.', async () => {
       const { name: table_name } = await create('costly');
       const match = pattern => read({ table_name, filter: { value_regex_filter: B(pattern) } });
       await write('a', set('x', 'b'.repeat(200000)), { table_name });
@@ -183,30 +192,30 @@ const sections = {
       await refuses(8, null, () => match('[ab]*a[ab]{1000}'));
       await call('DeleteTable', { name: table_name });
     }],
-    ['A request may name 200,000 keys and ranges.', async () => {
+    ['ReadRows', 'A request may name 200,000 keys and ranges.', async () => {
       const some = count => read({ rows: { row_keys: Array(count).fill(B('a')) } });
       same(await some(200000), 'a=1');
       await refuses(3, /200001 keys/, () => some(200001));
     }, 'takes requests of 512 KiB'],
-    ['Reads keys and ranges, with filters, a limit and request stats.', async () => {
+    ['ReadRows', 'Reads keys and ranges, with filters, a limit and request stats.', async () => {
       same(await read({ rows: { row_keys: [B('a')], row_ranges: [{ start_key_open: B('b') }] } }), 'a=1 c=3');
       same(await read({ filter: { value_regex_filter: B('[23]') }, rows_limit: 1 }), 'b=2');
       const { request_stats } = (await call('ReadRows', { table_name: table, request_stats_view: 'REQUEST_STATS_FULL' })).pop();
       same(request_stats.full_read_stats_view.read_iteration_stats.rows_returned_count, '3');
     }],
-    ['With `BIGTABLE_EMULATOR_HOST`, `cbt` and Python\'s data client accept rows of at most 4 MiB. A filter may grow a row to four times its size plus 64 MiB by duplicating cells. Beyond that the read gets RESOURCE_EXHAUSTED.', () =>
+    ['ReadRows', 'With `BIGTABLE_EMULATOR_HOST`, `cbt` and Python\'s data client accept rows of at most 4 MiB. A filter may grow a row to four times its size plus 64 MiB by duplicating cells. Beyond that the read gets RESOURCE_EXHAUSTED.', () =>
       refuses(8, /^(?!.*ReadRows to).*too many copies/, () => read({ filter: chain(...Array(40).fill(interleave({ pass_all_filter: true }, { pass_all_filter: true })), { block_all_filter: true }) }))],
-    ['Both are atomic.', async () => {
+    ['CheckAndMutateRow ReadModifyWriteRow', 'Both are atomic.', async () => {
       const row = { table_name: table, row_key: B('d') }, claim = () => call('CheckAndMutateRow', { ...row, false_mutations: [set('x', '4')] });
       same([await claim(), await claim()], [{}, { predicate_matched: true }]);
       const reply = await call('ReadModifyWriteRow', { ...row, rules: [{ family_name: 'f', column_qualifier: B('x'), append_value: B('+') }] });
       same(reply.row.families[0].columns[0].cells[0].value, B('4+'));
     }],
-    ['Deletes the rows with a prefix.', async () => {
+    ['DropRowRange', 'Deletes the rows with a prefix.', async () => {
       await call('DropRowRange', { name: table, row_key_prefix: B('d') });
       same(await read(), 'a=1 b=2 c=3');
     }],
-    ['An [aggregate family](../guide/bigtable.md#aggregates) can keep sums, minima or maxima.', async () => {
+    ['MutateRow', 'An [aggregate family](../guide/bigtable.md#aggregates) can keep sums, minima or maxima.', async () => {
       for (const [id, result] of [['sum', 'a'], ['min', '0'], ['max', '1']]) {
         await modify({ id, create: { value_type: { aggregate_type: { input_type: { int64_type: { encoding: { big_endian_bytes: {} } } }, [id]: {} } } } });
         for (const int_value of B('01'))
@@ -215,13 +224,13 @@ const sections = {
         await modify({ id, drop: true });
       }
     }],
-    ['Serves [a part of GoogleSQL](../guide/sql.md), prepared or not.', async () => {
+    ['PrepareQuery ExecuteQuery', 'Serves [a part of GoogleSQL](../guide/sql.md), prepared or not.', async () => {
       const request = { instance_name: instance, query: "SELECT STRING_AGG(f['x']) FROM t" }, { prepared_query, metadata } = await call('PrepareQuery', request);
       const replies = await call('ExecuteQuery', { instance_name: instance, prepared_query }), unprepared = await call('ExecuteQuery', request);
       assert(replies[0].results.proto_rows_batch.batch_data.includes('1,2,3'));
       same([unprepared[0].metadata, unprepared[1].results.proto_rows_batch], [metadata, replies[0].results.proto_rows_batch]);
     }],
-    ['[Parts of GoogleSQL](../guide/sql.md#what-is-missing) get UNIMPLEMENTED: window functions, pipe syntax, geography, protocol buffers, RAND, NORMALIZE, '
+    ['PrepareQuery', '[Parts of GoogleSQL](../guide/sql.md#what-is-missing) get UNIMPLEMENTED: window functions, pipe syntax, geography, protocol buffers, RAND, NORMALIZE, '
       + 'ORDER BY inside an aggregate, and some rarer forms.', async () => {
       for (const [query, name] of [['SELECT RANK() OVER (ORDER BY _key) FROM t', /window/], ['FROM t |> LIMIT 1', /Pipe/], ['SELECT ST_GEOGPOINT(0, 0)', /ST_GEOGPOINT/],
         ["SELECT CAST(f['x'] AS bundle.Order) FROM t", /protocol buffer/], ['SELECT RAND()', /RAND/], ["SELECT NORMALIZE('a')", /NORMALIZE/],
@@ -229,11 +238,12 @@ const sections = {
         await refuses(12, name, () => call('PrepareQuery', { instance_name: instance, query }));
       await refuses(3, /Function not found/, () => call('PrepareQuery', { instance_name: instance, query: 'SELECT NONSENSE()' }));
     }, 'has most of them'],
-    ['`HLL_COUNT.INIT` lowers a precision above 15 to 15.', async () => {
+    ['ExecuteQuery', '`HLL_COUNT.INIT` lowers a precision above 15 to 15.', async () => {
       const query = "SELECT IF(HLL_COUNT.INIT(_key, 24) = HLL_COUNT.INIT(_key, 15), 'same', 'other') FROM t";
       assert((await call('ExecuteQuery', { instance_name: instance, query }))[1].results.proto_rows_batch.batch_data.includes('same'));
     }, 'keeps precisions up to 24'],
-    ['An [authorized view](../guide/bigtable.md#authorized-views) shows only its rows and columns. A write outside them gets PERMISSION_DENIED.', async () => {
+    ['CreateAuthorizedView UpdateAuthorizedView GetAuthorizedView ListAuthorizedViews DeleteAuthorizedView',
+      'An [authorized view](../guide/bigtable.md#authorized-views) shows only its rows and columns. A write outside them gets PERMISSION_DENIED.', async () => {
       const only = prefix => ({ subset_view: { row_prefixes: [B(prefix)], family_subsets: { f: { qualifiers: [B('x')] } } } });
       const { name } = await operate('CreateAuthorizedView', { parent: table, authorized_view_id: 'v', authorized_view: only('a') });
       await operate('UpdateAuthorizedView', { authorized_view: { name, ...only('b') }, ...mask('subset_view') });
@@ -242,7 +252,8 @@ const sections = {
       same(ids((await call('ListAuthorizedViews', { parent: table })).authorized_views), ['v']);
       await deletes('AuthorizedView', name);
     }],
-    ["A table's [change stream](../guide/bigtable.md#change-streams) returns its writes, with one partition for each tablet.", async () => {
+    ['GenerateInitialChangeStreamPartitions ReadChangeStream',
+      "A table's [change stream](../guide/bigtable.md#change-streams) returns its writes, with one partition for each tablet.", async () => {
       const { name: table_name } = await create('watched', { change_stream_config: { retention_period: { seconds: 86400 } } });
       const time = ms => ({ seconds: Math.floor(ms / 1000), nanos: ms % 1000 * 1e6 }), start = Date.now() + 1;
       const [{ partition }] = await call('GenerateInitialChangeStreamPartitions', { table_name });
@@ -254,11 +265,12 @@ const sections = {
     }],
   ],
   'Materialized views': [
-    ['A [materialized view](../guide/materialized-views.md) is an index or an aggregate of one table. The operation that creates it ends when it is filled.', async () => {
+    ['CreateMaterializedView ListMaterializedViews',
+      'A [materialized view](../guide/materialized-views.md) is an index or an aggregate of one table. The operation that creates it ends when it is filled.', async () => {
       same((await materialize("SELECT f['x'] AS _key, MAX(_key) AS id FROM t GROUP BY 1")).name, view);
       same(ids((await call('ListMaterializedViews', { parent: instance })).materialized_views), ['m']);
     }],
-    ['Its query must select each key of its GROUP BY or ORDER BY. An index must also order by the table\'s unmodified `_key`, unless the table has a row key schema.', async () => {
+    ['CreateMaterializedView', 'Its query must select each key of its GROUP BY or ORDER BY. An index must also order by the table\'s unmodified `_key`, unless the table has a row key schema.', async () => {
       for (const [query, text] of [['SELECT _key FROM t', /GROUP BY/], ["SELECT COUNT(*) AS n FROM t GROUP BY f['x']", /select/i],
         ["SELECT _key AS id FROM t ORDER BY f['x'], id", /select/i], ["SELECT f['x'] AS x FROM t ORDER BY x", /_key/]])
         await refuses(3, text, () => materialize(query, 'bad'));
@@ -266,12 +278,13 @@ const sections = {
       await deletes('MaterializedView', (await materialize("SELECT f['x'] AS x FROM fields ORDER BY x", 'by_x')).name);
       await call('DeleteTable', { name });
     }],
-    ['A view is read like a table. Each of its rows also has an empty cell in the family `default`.', async () => {
+    ['ReadRows SampleRowKeys ExecuteQuery', 'A view is read like a table. Each of its rows also has an empty cell in the family `default`.', async () => {
       same(await read({ table_name: '', materialized_view_name: view, filter: { family_name_regex_filter: 'default' } }), '1= 1=a 2= 2=b 3= 3=c');
       same(String((await call('SampleRowKeys', { materialized_view_name: view })).pop().row_key || ''), '');
       assert((await call('ExecuteQuery', { instance_name: instance, query: 'SELECT STRING_AGG(id) FROM m' }))[1].results.proto_rows_batch.batch_data.includes('a,b,c'));
     }],
-    ['Only a view\'s deletion protection can be updated. A table cannot be deleted before its views.', async () => {
+    ['UpdateMaterializedView GetMaterializedView DeleteMaterializedView',
+      'Only a view\'s deletion protection can be updated. A table cannot be deleted before its views.', async () => {
       const update = fields => operate('UpdateMaterializedView', { materialized_view: { name: view, ...fields }, ...mask(...Object.keys(fields)) });
       await refuses(3, /query/, () => update({ query: 'SELECT _key, COUNT(*) AS n FROM t GROUP BY 1' }));
       await refuses(9, /view/, () => call('DeleteTable', { name: table }));
@@ -283,16 +296,17 @@ const sections = {
     }],
   ],
   'Further calls of the HBase adapter': [
-    ['Samples include the initial splits, and end with the empty key. The adapter shows them as regions.', async () =>
+    ['SampleRowKeys', 'Samples include the initial splits, and end with the empty key. The adapter shows them as regions.', async () =>
       same((await call('SampleRowKeys', { table_name: table })).map(sample => String(sample.row_key || '')).filter(key => key !== 'a'), ['b', 'c', ''])],
-    ['Scans run backwards too, across tablets.', async () => same(await read({ reversed: true, rows: { row_ranges: [{ end_key_open: B('c') }] } }), 'b=2 a=1')],
-    ['Labels and sinks work inside an interleave, as WhileMatchFilter uses them.', async () => {
+    ['ReadRows', 'Scans run backwards too, across tablets.', async () => same(await read({ reversed: true, rows: { row_ranges: [{ end_key_open: B('c') }] } }), 'b=2 a=1')],
+    ['ReadRows', 'Labels and sinks work inside an interleave, as WhileMatchFilter uses them.', async () => {
       const mark = label => interleave(chain({ apply_label_transformer: label }, { sink: true }), { pass_all_filter: true });
       same(await read({ filter: chain(mark('in'), { value_regex_filter: B('1') }, mark('out')), rows_limit: 2 }), 'a=1#in a=1#out a=1 b=2#in');
     }],
   ],
   'Backups and deletion': [
-    ['A backup links the table\'s files. It can be copied, and restored as a new table without garbage collection rules.', async () => {
+    ['CreateBackup UpdateBackup CopyBackup GetBackup ListBackups DeleteBackup RestoreTable',
+      'A backup links the table\'s files. It can be copied, and restored as a new table without garbage collection rules.', async () => {
       await call('ModifyColumnFamilies', { name: table, modifications: [{ id: 'old', create: { gc_rule: { max_age: { seconds: 60 } } } }] });
       const { name } = await operate('CreateBackup', { parent: cluster, backup_id: 'first', backup: { source_table: table, expire_time: inDays(1) } }), expire_time = inDays(2);
       same((await call('UpdateBackup', { backup: { name, expire_time }, ...mask('expire_time') })).expire_time, expire_time);
@@ -304,7 +318,8 @@ const sections = {
       same((await call('GetTable', { name: tableOf('restored') })).column_families.old.gc_rule?.max_age, undefined);
       await deletes('Backup', copy.name);
     }],
-    ['The snapshot methods are an older API for the same backups.', async () => {
+    ['SnapshotTable GetSnapshot ListSnapshots DeleteSnapshot CreateTableFromSnapshot',
+      'The snapshot methods are an older API for the same backups.', async () => {
       const { name } = await operate('SnapshotTable', { name: table, cluster, snapshot_id: 'old' });
       same(ids((await call('ListSnapshots', { parent: cluster })).snapshots), ['old']);
       await call('DropRowRange', { name: table, delete_all_data_from_table: true });
@@ -312,7 +327,7 @@ const sections = {
       same([await read(), await read({ table_name: tableOf('again') })], ['', 'a=1 b=2 c=3']);
       await deletes('Snapshot', name);
     }],
-    ['A backup policy makes a daily backup in one Bigtable cluster of the instance.', async () => {
+    ['CreateTable UpdateTable', 'A backup policy makes a daily backup in one Bigtable cluster of the instance.', async () => {
       const policy = (days, hours) => ({ automated_backup_policy: { retention_period: { seconds: String(days * 86400) }, frequency: { seconds: String(hours * 3600) }, locations: [] } });
       for (const bad of [policy(2, 24), policy(91, 24), policy(3, 12)]) await refuses(3, /automated_backup_policy/, () => create('daily', bad));
       const { name } = await create('daily', policy(3, 24));
@@ -320,14 +335,14 @@ const sections = {
       same(changed.automated_backup_policy, policy(7, 24).automated_backup_policy);
       await until('the first backup', async () => (await call('ListBackups', { parent: cluster })).backups[0]?.source_table === name);
     }, 'makes a backup in each cluster'],
-    ['[UndeleteTable](../guide/bigtable.md#undeleting-a-table) restores a deleted table, and turns on its deletion protection.', async () => {
+    ['UndeleteTable', '[UndeleteTable](../guide/bigtable.md#undeleting-a-table) restores a deleted table, and turns on its deletion protection.', async () => {
       const name = tableOf('again');
       await call('DeleteTable', { name });
       assert((await operate('UndeleteTable', { name })).deletion_protection);
       same(await read({ table_name: name }), 'a=1 b=2 c=3');
       await operate('UpdateTable', { table: { name }, ...mask('deletion_protection') });
     }],
-    ['An instance is deleted with its tables.', async () => {
+    ['DeleteInstance', 'An instance is deleted with its tables.', async () => {
       await deletes('Instance', instance);
       await refuses(5, null, () => call('UndeleteTable', { name: tableOf('keyed') }));
       await refuses(5, null, read);
@@ -337,16 +352,21 @@ const sections = {
 
 // Runs the checks, and returns the page's sections.
 module.exports = async () => {
-  const ours = names => [...names].filter(name => name.startsWith('Bigtable')), missing = new Set(ours(methods.keys())), page = [];
+  const ours = names => [...names].filter(name => name.startsWith('Bigtable')), short = name => name.split('.')[1];
+  const missing = new Set(ours(methods.keys())), page = [];
   for (const [title, rows] of Object.entries(sections)) {
     page.push({ title, rows: [] });
-    for (const [words, run, differs] of rows) {
+    for (const [subject, words, run, differs] of rows) {
+      const fields = subject.split(' ');
       called.clear();
-      await check(`Bigtable: ${words}`, async () => { await run(); });
-      called.forEach(name => missing.delete(name));
-      page.at(-1).rows.push({ fields: [...new Set(ours(called).map(name => name.split('.')[1]))], words, differs });
+      await check(`Bigtable: ${words}`, async () => {
+        await run();
+        same(fields.filter(field => field !== 'REST' && !ours(called).map(short).includes(field)), [], 'the check does not call them');
+      });
+      for (const name of ours(called)) if (fields.includes(short(name))) missing.delete(name);
+      page.at(-1).rows.push({ fields, words, differs });
     }
   }
-  await check(`all ${ours(methods.keys()).length} methods of Bigtable were called`, () => same([...missing], []));
+  await check(`all ${ours(methods.keys()).length} methods of Bigtable have a row that calls them`, () => same([...missing], []));
   return page;
 };

@@ -111,7 +111,7 @@ const transfer = async (method, request) => {
   assert(done.done && !done.error, done.error && done.error.message);
   return done;
 };
-row('DatastoreAdmin.ExportEntities ExportEntitiesRequest.output_url_prefix ExportEntitiesResponse.output_url ExportEntitiesMetadata.output_url_prefix ExportEntitiesMetadata.common ExportEntitiesMetadata.progress_entities ExportEntitiesMetadata.progress_bytes CommonMetadata.start_time CommonMetadata.end_time Progress.work_completed Progress.work_estimated', 'Writes one snapshot of the default database in Google\'s format. `gs://BUCKET/PATH` is a local directory, or a place in S3. From feature level 4 on, an export resumes after a restart of its server.', async () => {
+row('DatastoreAdmin.ExportEntities ExportEntitiesRequest.output_url_prefix ExportEntitiesResponse.output_url ExportEntitiesMetadata.output_url_prefix ExportEntitiesMetadata.common ExportEntitiesMetadata.progress_entities ExportEntitiesMetadata.progress_bytes CommonMetadata.start_time CommonMetadata.end_time Progress.work_completed Progress.work_estimated', 'Writes one snapshot of the default database in Google\'s format. `gs://BUCKET/PATH` is a local directory, or a place in S3. An export resumes after a restart of its server.', async () => {
   await commit([1, 2, 3].map(i => upsert(key('Exported', i), { n: int(i) })));
   const done = await transfer('ExportEntities', { output_url_prefix: 'gs://b/all' });
   const { common, progress_entities: progress } = unpack(done.metadata);

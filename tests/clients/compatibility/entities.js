@@ -102,7 +102,7 @@ row('Value.exclude_from_indexes', 'No query finds the value. For an array, set t
   assert.strictEqual(await names({ kind: kind('Hidden'), filter: where('v', 'EQUAL', int(1)) }), '');
   await refused('INVALID_ARGUMENT', 'set it on its elements', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [upsert(key('Hidden', 'b'), { v: unindexed(list()) })] });
 });
-row('Value.meaning', 'Stored as sent. Writing a projected value (meaning 18) is INVALID_ARGUMENT. Projected values that version 1.1.0 has stored are still read and exported, and an import drops the meaning.', async () => {
+row('Value.meaning', 'Stored as sent. Writing a projected value (meaning 18) is INVALID_ARGUMENT.', async () => {
   assert.strictEqual((await keeps('meaning', { ...int(1), meaning: 7 })).meaning, 7);
   await assert.rejects(keeps('meaning', { ...int(1), meaning: 18 }), /from a projection/);
 });
