@@ -1,5 +1,5 @@
 /* old_cell.h: what `strata up` does for a cell that commit e6214b0 made. Such a cell is always on
- * one computer. docs/operate/upgrade.md describes it for operators. */
+ * one computer. docs/operate/older-releases.md describes it for operators. */
 #ifndef CLI_OLD_CELL_H
 #define CLI_OLD_CELL_H
 
