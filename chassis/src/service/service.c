@@ -14,6 +14,7 @@
 #include "chassis/handoff.h"
 #include "chassis/leave.h"
 #include "chassis/net.h"
+#include "real/doors.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
 #include "query_report.h"
@@ -403,6 +404,19 @@ static CH_WAITS struct base_status port_file_write(struct ch__service *service)
     return base_status_wrap(status, "--port-file");
 }
 
+/* In a local cluster a task's HOST:PORT only names its Unix socket, and refuses TCP. */
+static void addresses_log(const struct ch__service *service)
+{
+    const char *address = ch_server_address(service->server);
+    const char *admin = service->admin ? ch_http_address(service->admin) : "none";
+    char uri[CH__SOCKET_URI_MAX];
+    if (service->server->held_port >= 0 && ch__door_uri(address, uri))
+        ch_info(service->env, "%s listens on %s (not on TCP), admin %s", service->def->name, uri,
+                admin);
+    else
+        ch_info(service->env, "%s listens on %s, admin %s", service->def->name, address, admin);
+}
+
 static CH_WAITS struct base_status service_up(struct ch__service *service)
 {
     BASE_TRY(ch__time_follow(service));
@@ -411,9 +425,7 @@ static CH_WAITS struct base_status service_up(struct ch__service *service)
     struct base_status status = service_start(service);
     if (base_failed(status))
         return status;
-    ch_info(service->env, "%s listens on %s, admin %s", service->def->name,
-            ch_server_address(service->server),
-            service->admin ? ch_http_address(service->admin) : "none");
+    addresses_log(service);
     if (service->def->serve)
         status = base_status_wrap(service->def->serve(service->self), "serve");
     else
