@@ -2,8 +2,8 @@
  *
  * It fills in the templates of cli/new-service, which the build puts beside this program: an
  * interface, a service with one method, a setting and a metric, its main(), a test that calls it in
- * the simulator, a job file. In their names and texts @name@ stands for guest_book, @Name@ for
- * GuestBook, @NAME@ for GUEST_BOOK and @job@ for guest-book.
+ * the simulator, a client, a job file. In their names and texts @name@ stands for guest_book,
+ * @Name@ for GuestBook, @NAME@ for GUEST_BOOK and @job@ for guest-book.
  * The repository's build takes up every folder of services/.
  * 1. Nothing that exists is overwritten: the folder must not exist, or be empty.
  * 2. A name makes good identifiers in C and protobuf: lower case, digits, underscores. */
@@ -179,6 +179,33 @@ static bool files_write(const char *dir, const struct names *names)
     return good && written;
 }
 
+/* Whether `dir`, which exists, is directly below ./services of a checkout. */
+static bool is_in_build(const char *dir)
+{
+    char services[PATH_MAX], whole[PATH_MAX];
+    return access("cmake/StrataLayer.cmake", F_OK) == 0 && realpath("services", services) &&
+           realpath(dir, whole) && strcmp(dirname(whole), services) == 0;
+}
+
+static void steps_print(const char *dir, const struct names *names)
+{
+    char place[NAME_MAX_LEN + 16];
+    const char *name = names->lower;
+    printf("%s has a service with one method, a client, a test and a job file.\n", dir);
+    if (!is_in_build(dir)) {
+        snprintf(place, sizeof(place), "services/%s", name);
+        printf("Only a checkout of Strata can build it, so move it to %s there.\n", place);
+        dir = place;
+    }
+    printf("After ./dev run, these commands in the checkout build, test, start and call it:\n"
+           "  cmake --build build/dev --target %s %s_client test_%s\n"
+           "  build/dev/bin/test_%s\n"
+           "  build/dev/bin/strata job submit %s/%s.yaml\n"
+           "  build/dev/bin/%s_client Ada\n"
+           "docs/internals/new-service.md explains them.\n",
+           name, name, name, name, dir, name, name);
+}
+
 int cli_new_service(const char *name, const char *dir)
 {
     char fallback[NAME_MAX_LEN + 16];
@@ -200,9 +227,6 @@ int cli_new_service(const char *name, const char *dir)
     }
     if (!files_write(dir, &names))
         return EXIT_BAD;
-    printf("%s: a service with one method, a setting, a metric, a test and a job file.\n"
-           "Its README.md lists the files. Build the repository, then: ctest -R test_%s; bin/%s "
-           "--help\n",
-           dir, name, name);
+    steps_print(dir, &names);
     return 0;
 }

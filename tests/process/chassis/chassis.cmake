@@ -1,8 +1,6 @@
-# A generated service is built on this build's archives and run.
-if(TARGET chassis AND EXISTS ${CMAKE_SOURCE_DIR}/cli/src/new_service.c)
-  add_executable(new_service_tool ${CMAKE_CURRENT_LIST_DIR}/new_service/tool.c ${CMAKE_SOURCE_DIR}/cli/src/new_service.c)
-  target_include_directories(new_service_tool PRIVATE ${CMAKE_SOURCE_DIR}/cli/src)
-  strata_check(new_service COMMAND ${CMAKE_CURRENT_LIST_DIR}/new_service.sh $<TARGET_FILE:new_service_tool>
-           $<TARGET_FILE:protoc-gen-strata> ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR} "${STRATA_SANITIZE}"
-    NEEDS new_service_tool chassis_service LABEL process TIMEOUT 300)
+# The tutorial's service is built in a copy of the checkout, and runs in a cluster.
+if(TARGET strata AND NOT CMAKE_CROSSCOMPILING)
+  strata_check(new_service COMMAND node ${CMAKE_SOURCE_DIR}/tests/clients/new_service.js ${CMAKE_BINARY_DIR}
+               -DSTRATA_WERROR=${STRATA_WERROR} -DSTRATA_SANITIZE=${STRATA_SANITIZE}
+    NEEDS programs LABEL process SLOW TIMEOUT 900)
 endif()
