@@ -357,6 +357,8 @@ static struct base_status child_error_status(const struct ch_process_spec *spec,
     const char *what = strcmp(error->step, "log file") == 0    ? spec->log_path
                        : strcmp(error->step, "directory") == 0 ? spec->directory
                                                                : spec->argv[0];
+    if (strcmp(error->step, "program") == 0)
+        return base_status_wrap(base_status_errno(error->err, what), "start the binary");
     return base_status_wrap(base_status_errno(error->err, what), "start %s: %s", spec->argv[0],
                             error->step);
 }

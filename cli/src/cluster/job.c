@@ -94,12 +94,62 @@ static CH_WAITS int job_list(struct cli *cli, const struct cli_args *args)
     return cli_exit(cli, list(cli));
 }
 
+/* Whether the scheduler has yet to place the task, or its agent to report the first start. */
+static bool start_is_open(const CLI_PB(Task) * task)
+{
+    return (task->state == CLI_TASK(PENDING) && task->reason.len == 0) ||
+           task->state == CLI_TASK(ASSIGNED) ||
+           (task->state == CLI_TASK(STARTING) && task->pid == 0 && task->restarts == 0);
+}
+
+static bool start_has_failed(const CLI_PB(Task) * task)
+{
+    return (task->state == CLI_TASK(STARTING) || task->state == CLI_TASK(BACKOFF)) &&
+           task->pid == 0 && task->restarts > 0;
+}
+
+/* Warns of the first task that cannot start. Only a task's agent knows where its binary must be:
+ * that depends on the machine and its version, and this command may run on another host. */
+static CH_WAITS struct base_status starts_watch(struct cli *cli, const CLI_PB(JobSpec) * spec)
+{
+    enum { WATCH_MS = 3000, POLL_MS = 50 };
+    const char *name = cli_str(cli, spec->name);
+    ch_time deadline = ch_in(cli->env, WATCH_MS * CH_MS);
+    bool open;
+
+    do {
+        CLI_PB(ListTasksReply) *reply = NULL;
+
+        BASE_TRY(cli_tasks_list(cli, name, &reply));
+        open = reply->n_tasks == 0 && (spec->tasks > 0 || spec->every);
+        for (size_t i = 0; i < reply->n_tasks; i++) {
+            const CLI_PB(Task) *task = reply->tasks[i];
+
+            if (start_has_failed(task)) {
+                fprintf(stderr,
+                        "strata: warning: task %s/%" PRIu32 " cannot run on machine %s: %s\n"
+                        "The job is submitted, and the machine keeps trying. Put a working binary "
+                        "there, or correct the job file and run strata job update.\n",
+                        name, task->index, cli_str(cli, task->machine),
+                        cli_str(cli, task->last_exit));
+                return BASE_STATUS_OK;
+            }
+            open |= start_is_open(task);
+        }
+    } while (open && cli_poll(cli, POLL_MS, deadline));
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS int job_submit(struct cli *cli, const struct cli_args *args)
 {
     CLI_PB(JobSpec) *spec = NULL;
     struct base_status status = cli_job_read(cli, args->words[0], &spec);
 
-    return cli_exit(cli, base_failed(status) ? status : cli_job_submit(cli, spec));
+    if (!base_failed(status))
+        status = cli_job_submit(cli, spec);
+    if (!base_failed(status))
+        base_status_drop(starts_watch(cli, spec));
+    return cli_exit(cli, status);
 }
 
 static CH_WAITS int job_update(struct cli *cli, const struct cli_args *args)
