@@ -49,9 +49,9 @@ function shellIn(home, cwd, { functions = '', varying = /$^/, repeated = /$^/, e
     }
   }
 
-  // Stops at the first command that fails, because the later ones depend on it.
-  async function follow(name) {
-    const page = fs.readFileSync(path.join(__dirname, '../../docs', name), 'utf8');
+  // Stops at the first command that fails, because the later ones depend on it. `adapt` puts the test's addresses into the page.
+  async function follow(name, adapt = text => text) {
+    const page = adapt(fs.readFileSync(path.join(__dirname, '../../docs', name), 'utf8'));
     const blocks = [...page.matchAll(/^```(\w+)\n(.*?)^```$/gms)];
     assert(blocks.some(block => block[1] === 'console'), `${name} shows no command`);
     for (const { 0: block, 1: language, 2: body, index } of blocks) {
