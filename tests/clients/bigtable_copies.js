@@ -50,6 +50,8 @@ async function backups() {
     await backUp('second');
     const list = async options => ids((await admin.listBackups({ parent: `${parent}/clusters/-`, ...options }))[0]);
     assert.strictEqual(await list({}), 'second copy first');
+    assert.strictEqual(await list({ parent: parent.replace(/[^/]+$/, '-/clusters/-') }), 'second copy first');
+    assert.strictEqual(await list({ parent: 'projects/another/instances/-/clusters/-' }), '');
     assert.strictEqual(await list({ orderBy: 'size_bytes, name desc' }), 'first copy second');
     assert.strictEqual(await list({ filter: 'state:READY AND (name:FIRST OR NOT name:"second") size_bytes > 0' }), 'copy first');
     assert.strictEqual(await list({ filter: `expire_time < "${new Date(Date.now() + 7.5 * 3600e3).toISOString()}"` }), 'first');

@@ -374,7 +374,11 @@ static CH_WAITS struct base_status list(
     struct base_bytes parent = ch_bytes_of(request->parent);
     bool all = false;
     BASE_TRY(check_cluster(admin, parent, &all));
-    BASE_TRY(list_below(admin, all ? tab_name_head(parent, TAB_INSTANCE_PARTS) : parent, page));
+    if (all)
+        parent = tab_name_head(parent, TAB_INSTANCE_PARTS);
+    if (all && base_bytes_eq_str(tab_name_id(parent), "-"))
+        parent = tab_name_head(parent, TAB_PROJECT_PARTS);
+    BASE_TRY(list_below(admin, parent, page));
     return tab_backup_page_cut(page, request, admin->arena);
 }
 
