@@ -1,6 +1,6 @@
 # cli: strata, the one command a person types. Beside it in bin/ lie the daemons it starts, and jobs/, their job files.
 strata_part(command OPEN_TO_TESTS PUBLIC_DEPS base chassis)
-strata_part(output OPEN_TO_TESTS PUBLIC_DEPS base chassis)
+strata_part(output OPEN_TO_TESTS PUBLIC_DEPS base chassis PkgConfig::JANSSON)
 strata_part(common OPEN_TO_TESTS PUBLIC_DEPS cli_command cli_output clustermgr_job clustermgr_roster clustermgr_host clustermgr_ballast clustermgr_local clustermgr_versions proto_strata_chassis proto_strata_clustermgr proto_strata_consensus proto_strata_txlayer txlayer_client proto_strata_blockstore proto_health proto_datastore_v1 proto_strata_queryapi queryapi_transfer backup_core console_server PkgConfig::JANSSON)
 strata_part(zones PUBLIC_DEPS cli_common)
 strata_part(upgrade PUBLIC_DEPS cli_zones)

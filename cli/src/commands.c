@@ -59,7 +59,10 @@ static int manual(const struct cli_args *args)
 
 static int version(const struct cli_args *args)
 {
-    printf("strata %s\n", ch_version());
+    if (cli_has(args, "--json"))
+        cli_json_show(json_pack("{ss}", "version", ch_version()));
+    else
+        printf("strata %s\n", ch_version());
     return CLI_OK;
 }
 
@@ -73,7 +76,7 @@ static const struct cli_command own_commands[] = {
     { "manual", "man|markdown", "Print the reference of all commands", "manual man | man -l -",
       .run_plain = manual },
     { "version", NULL, "Print the version", "version", .run_plain = version,
-      .traits = CLI_IGNORES_ARGUMENTS, .old_name = "--version" },
+      .traits = CLI_IGNORES_ARGUMENTS, .flags = CLI_FLAGS(CLI_FLAG_JSON), .old_name = "--version" },
     { "complete", "[WORD...]", "Print the completions of a command line", "complete -- machine dr",
       .run_plain = complete, .traits = CLI_HIDDEN },
     { 0 },

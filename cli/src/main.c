@@ -92,7 +92,7 @@ static int run(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     const struct cli_args *args = arg;
-    struct cli cli = { .env = env };
+    struct cli cli = { .env = env, .json = cli_takes(args, "--json") && cli_has(args, "--json") };
     char self[4096];
     ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
     int value;

@@ -44,8 +44,10 @@ struct base_status cli_admin_enroll(struct cli *cli, const char *name)
     return cli_admin_wait(cli);
 }
 
-/* How many of this kind have this name. NULL: any name. */
-static size_t admins(struct cli *cli, enum ch_identity_kind kind, const char *name, bool print)
+/* How many of this kind have this name. NULL: any name. With `list`, they are printed, or for
+ * --json added to it. */
+static size_t admins(struct cli *cli, enum ch_identity_kind kind, const char *name,
+                     struct cli_table *list)
 {
     size_t count = 0;
 
@@ -56,7 +58,10 @@ static size_t admins(struct cli *cli, enum ch_identity_kind kind, const char *na
             (name && strcmp(identity->name, name) != 0))
             continue;
         count++;
-        if (print)
+        if (list && cli->json)
+            cli_table_row(list, (const char *[]){ identity->name, identity->key,
+                                                  cli_yes_no(kind == CH_VIEWER) });
+        else if (list)
             printf("%-20s key %.16s%s\n", identity->name, identity->key,
                    kind == CH_VIEWER ? "  read-only" : "");
     }
@@ -66,9 +71,16 @@ static size_t admins(struct cli *cli, enum ch_identity_kind kind, const char *na
 /* A roster of an earlier day must not pass for the list of today. */
 static CH_WAITS struct base_status admins_list(struct cli *cli)
 {
+    static const struct cli_table_column columns[] = {
+        { NULL, "name" }, { NULL, "key" }, { NULL, "readOnly", CLI_JSON_AS_BOOLEAN }, { 0 }
+    };
+    struct cli_table table = cli_table_of(&cli->arena, columns);
+
     BASE_TRY(cli_cell_refresh(cli));
-    admins(cli, CH_ADMIN, NULL, true);
-    admins(cli, CH_VIEWER, NULL, true);
+    admins(cli, CH_ADMIN, NULL, &table);
+    admins(cli, CH_VIEWER, NULL, &table);
+    if (cli->json)
+        cli_table_show(&table, true, "administrators");
     return BASE_STATUS_OK;
 }
 
@@ -99,7 +111,7 @@ static CH_WAITS struct base_status admin_delete(struct cli *cli, const char *nam
     const char *cell = cli->cell.cell;
 
     BASE_TRY(cli_names_list(cli, base_arena_printf(&cli->arena, "/%s/joins", cell), &joins));
-    if (!admins(cli, CH_ADMIN, name, false) && !admins(cli, CH_VIEWER, name, false) &&
+    if (!admins(cli, CH_ADMIN, name, NULL) && !admins(cli, CH_VIEWER, name, NULL) &&
         !is_invited(cli, joins, name))
         return base_status_make(BASE_NOT_FOUND,
                                 "there is no administrator %s; strata admin list shows all", name);
@@ -144,8 +156,8 @@ static CH_WAITS int delete_one(struct cli *cli, const struct cli_args *args)
 {
     const char *name = args->words[0];
 
-    if (!cli_agreed(cli_has(args, "--yes") || admins(cli, CH_ADMIN, NULL, false) > 1 ||
-                        !admins(cli, CH_ADMIN, name, false),
+    if (!cli_agreed(cli_has(args, "--yes") || admins(cli, CH_ADMIN, NULL, NULL) > 1 ||
+                        !admins(cli, CH_ADMIN, name, NULL),
                     "the cluster has only one administrator"))
         return CLI_FAILED;
     return cli_exit(cli, admin_delete(cli, name));
@@ -155,7 +167,7 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
 {
     const char *name = args->words[0];
 
-    if (!cli_agreed(cli_has(args, "--yes") || !admins(cli, CH_ADMIN, name, false),
+    if (!cli_agreed(cli_has(args, "--yes") || !admins(cli, CH_ADMIN, name, NULL),
                     "the cluster has an administrator %s, who would be locked out", name))
         return CLI_FAILED;
     struct base_status status = cli_admin_enroll(cli, name);
@@ -169,7 +181,8 @@ enum { TRAITS = CLI_SECURED | CLI_TIMED };
 
 const struct cli_command cli_admin_commands[] = {
     { "admin", NULL, "List, add or remove administrators", .traits = CLI_SHARED_FLAGS },
-    { "admin list", NULL, "List the administrators", "admin list", list, TRAITS },
+    { "admin list", NULL, "List the administrators", "admin list", list, TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "admin token", "NAME", "Print the command by which a new administrator joins",
       "admin token alice", token, TRAITS,
       CLI_FLAGS({ "--read-only", CLI_SWITCH, NULL,

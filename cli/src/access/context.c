@@ -22,8 +22,14 @@ static struct base_status use(struct cli *cli, const char *name)
 
 static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
 {
+    static const struct cli_table_column columns[] = { { "CONTEXT", "context" },
+                                                       { "CELL", "cluster" },
+                                                       { "CLUSTERMASTERS", "clustermasters" },
+                                                       { "" },
+                                                       { NULL, "current", CLI_JSON_AS_BOOLEAN },
+                                                       { 0 } };
     const char *current = cli_context_dir(cli, NULL);
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     char **names = NULL;
     size_t count = 0;
 
@@ -32,17 +38,16 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
         BASE_NOT_FOUND);
     if (base_failed(status))
         return cli_fail(cli, status);
-    cli_table_init(&table, &cli->arena, 4,
-                   (const char *[]){ "CONTEXT", "CELL", "CLUSTERMASTERS", "" });
     for (size_t i = 0; i < count; i++) {
         const char *dir = cli_context_dir(cli, names[i]);
+        bool in_use = dir && current && strcmp(dir, current) == 0;
 
         if (dir && base_status_drop(cli_cell_enter(cli, dir)) == BASE_OK)
             cli_table_row(&table,
                           (const char *[]){ names[i], cli->cell.cell, cli_master_addresses(cli),
-                                            current && strcmp(dir, current) == 0 ? "in use" : "" });
+                                            in_use ? "in use" : "", cli_yes_no(in_use) });
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "contexts");
     return CLI_OK;
 }
 
@@ -94,8 +99,9 @@ static CH_WAITS int context_delete(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_context_commands[] = {
     { "context", NULL, "Manage clusters from a remote workstation", "context", list,
-      CLI_SHARED_FLAGS },
-    { "context list", NULL, "List the contexts", "context list", list },
+      CLI_SHARED_FLAGS, CLI_FLAGS(CLI_FLAG_JSON) },
+    { "context list", NULL, "List the contexts", "context list", list,
+      .flags = CLI_FLAGS(CLI_FLAG_JSON) },
     { "context join", "ADDRESS TOKEN", "Become an administrator with a token of strata admin token",
       "context join 10.0.0.1:7340 TOKEN", context_join,
       .flags = CLI_FLAGS(

@@ -119,16 +119,21 @@ static CH_WAITS struct base_status keys_list(struct cli *cli, CLI_NAMES_PB(ListR
 
 static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
 {
-    static const char *const heads[] = {
-        "KEY", "ACCOUNT", "PROJECT", "ROLE", "CREATED", "EXPIRES"
-    };
+    static const struct cli_table_column columns[] = { { "KEY", "id" },
+                                                       { "ACCOUNT", "account" },
+                                                       { "PROJECT", "project" },
+                                                       { "ROLE", "role" },
+                                                       { "CREATED" },
+                                                       { "EXPIRES" },
+                                                       { NULL, "createTime" },
+                                                       { NULL, "expireTime" },
+                                                       { 0 } };
     CLI_NAMES_PB(ListReply) *reply = NULL;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     struct base_status status = keys_list(cli, &reply);
 
     if (base_failed(status))
         return cli_fail(cli, status);
-    cli_table_init(&table, &cli->arena, 6, heads);
     for (size_t i = 0; i < reply->n_nodes; i++) {
         /* That of another zone is ZONE/ID. */
         const char *id = cli_str(cli, reply->nodes[i]->path) + strlen(key_path(cli, ""));
@@ -138,11 +143,14 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
                 ch_key_decode(ch_bytes_of(reply->nodes[i]->value), &cli->arena, &key)) != BASE_OK)
             continue;
         cli_table_row(
-            &table, (const char *[]){ id, key.account, base_arena_strdup(&cli->arena, key.project),
-                                      ch_role_name(key.role), day_text(cli, key.created),
-                                      key.expires ? day_text(cli, key.expires) : "never" });
+            &table, (const char *[]){
+                        id, key.account, base_arena_strdup(&cli->arena, key.project),
+                        ch_role_name(key.role), day_text(cli, key.created),
+                        key.expires ? day_text(cli, key.expires) : "never",
+                        cli_time_text(cli, (uint64_t)key.created * 1000000),
+                        key.expires ? cli_time_text(cli, (uint64_t)key.expires * 1000000) : NULL });
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "credentials");
     return CLI_OK;
 }
 
@@ -174,8 +182,8 @@ const struct cli_command cli_credentials_commands[] = {
                   "The key's lifetime. By default it never expires.", 1, CLI_DURATION_MAX },
                 { "--token-uri", CLI_TEXT, "URI",
                   "Where clients get tokens. The default is the Datastore endpoint." }) },
-    { "credentials list", NULL, "List the keys", "credentials list", list,
-      CLI_CLUSTER | CLI_TIMED },
+    { "credentials list", NULL, "List the keys", "credentials list", list, CLI_CLUSTER | CLI_TIMED,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "credentials delete", "ID", "Revoke a key", "credentials delete 3f9c2a7e", remove_key,
       CLI_CLUSTER | CLI_TIMED },
     { 0 },

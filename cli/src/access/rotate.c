@@ -64,6 +64,44 @@ static void ca_print(struct cli *cli, const CLI_PB(Rotation) * rotation)
     waits_print(cli_str(cli, rotation->waits));
 }
 
+static json_t *waits_json(struct cli *cli, ProtobufCBinaryData waits)
+{
+    char *rest = base_bytes_cstr(&cli->arena, ch_bytes_of(waits));
+    json_t *lines = json_array();
+
+    while (rest && *rest)
+        json_array_append_new(lines, cli_json_text(strsep(&rest, "\n")));
+    return lines;
+}
+
+static json_t *ca_json(struct cli *cli, const CLI_PB(Rotation) * rotation)
+{
+    static const char *const phases[] = {
+        [CA(SETTLED)] = "settled",     [CA(ADDING)] = "adding",     [CA(ADDED)] = "added",
+        [CA(SWITCHING)] = "switching", [CA(SWITCHED)] = "switched", [CA(DROPPING)] = "dropping"
+    };
+    bool known = (size_t)rotation->phase < sizeof(phases) / sizeof(phases[0]);
+    const char *file = base_arena_printf(&cli->arena, "%s/cell.pem", cli_credentials_dir(cli));
+    struct base_bytes rest = ch_bytes_of(rotation->authorities), one;
+    json_t *authorities = json_array(), *keys = json_array();
+    struct ch_certificate_facts facts;
+
+    for (bool signs = true; ch_pem_next(&rest, &one); signs = false)
+        if (base_status_drop(ch_certificate_read(one, &facts)) == BASE_OK)
+            json_array_append_new(authorities,
+                                  json_pack("{ss sb ss}", "fingerprint", facts.fingerprint, "signs",
+                                            signs, "expireTime",
+                                            cli_time_text(cli, (uint64_t)facts.until * 1000000)));
+    for (size_t i = 0; i < rotation->n_keys; i++)
+        json_array_append_new(keys,
+                              json_pack("{ss ss so}", "kind", cli_str(cli, rotation->keys[i]->kind),
+                                        "name", cli_str(cli, rotation->keys[i]->name), "waitsFor",
+                                        waits_json(cli, rotation->keys[i]->waits)));
+    return json_pack("{so so ss? so so}", "authorities", authorities, "file", cli_json_text(file),
+                     "phase", known ? phases[rotation->phase] : NULL, "waitsFor",
+                     waits_json(cli, rotation->waits), "keyRotations", keys);
+}
+
 static CH_WAITS int ca_show(struct cli *cli, const struct cli_args *args)
 {
     CLI_PB(Rotation) *rotation = NULL;
@@ -71,6 +109,10 @@ static CH_WAITS int ca_show(struct cli *cli, const struct cli_args *args)
 
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (cli->json) {
+        cli_json_show(ca_json(cli, rotation));
+        return CLI_OK;
+    }
     ca_print(cli, rotation);
     for (size_t i = 0; i < rotation->n_keys; i++) {
         printf("The key of %s %s is being replaced.\n", cli_str(cli, rotation->keys[i]->kind),
@@ -283,7 +325,8 @@ enum { TRAITS = CLI_SECURED | CLI_TIMED };
 // clang-format on
 
 const struct cli_command cli_ca_commands[] = {
-    { "ca", NULL, "Show the cluster's CA, and what a rotation waits for", "ca", ca_show, TRAITS },
+    { "ca", NULL, "Show the cluster's CA, and what a rotation waits for", "ca", ca_show, TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "ca rotate", NULL, "Create a new CA, and trust it beside the old one", "ca rotate", ca_rotate,
       TRAITS, CLI_FLAGS(FLAG_TIMEOUT) },
     { "ca switch", NULL, "Reissue all certificates with the new CA", "ca switch", ca_switch, TRAITS,

@@ -67,13 +67,18 @@ static CH_WAITS struct base_status door_show(struct cli *cli)
 
     BASE_TRY(name_get(cli, PATH(cli, CLU_DOORS_NAME), &name));
     BASE_TRY(name_get(cli, PATH(cli, CLU_DOORS_CERTIFICATE), &pem));
-    if (!*pem) {
+    if (*pem)
+        BASE_TRY(ch_certificate_read(base_bytes_str(pem), &facts));
+    const char *until = *pem ? cli_time_text(cli, (uint64_t)facts.until * 1000000) : NULL;
+
+    if (cli->json)
+        cli_json_show(json_pack("{so ss? ss?}", "dnsName", cli_json_text(*pem ? name : NULL),
+                                "serial", *pem ? facts.serial : NULL, "expireTime", until));
+    else if (*pem)
+        printf("clients that dial %s get certificate %s, valid until %.10s\n", name, facts.serial,
+               until);
+    else
         printf("no server certificate is set; clients get one of the cluster's own CA\n");
-        return BASE_STATUS_OK;
-    }
-    BASE_TRY(ch_certificate_read(base_bytes_str(pem), &facts));
-    printf("clients that dial %s get certificate %s, valid until %.10s\n", name, facts.serial,
-           cli_time_text(cli, (uint64_t)facts.until * 1000000));
     return BASE_STATUS_OK;
 }
 
@@ -162,11 +167,20 @@ static CH_WAITS struct base_status monitor_change(struct cli *cli, const char *n
 
 static CH_WAITS struct base_status monitor_list(struct cli *cli)
 {
+    static const struct cli_table_column columns[] = { { NULL, "name" }, { 0 } };
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     CLI_NAMES_PB(ListReply) *reply = NULL;
 
     BASE_TRY(cli_names_list(cli, PATH(cli, CLU_DOORS_MONITORS), &reply));
-    for (size_t i = 0; i < reply->n_nodes; i++)
-        printf("%s\n", strrchr(cli_str(cli, reply->nodes[i]->path), '/') + 1);
+    for (size_t i = 0; i < reply->n_nodes; i++) {
+        const char *name = strrchr(cli_str(cli, reply->nodes[i]->path), '/') + 1;
+
+        cli_table_row(&table, &name);
+        if (!cli->json)
+            puts(name);
+    }
+    if (cli->json)
+        cli_table_show(&table, true, "monitors");
     return BASE_STATUS_OK;
 }
 
@@ -187,7 +201,7 @@ static CH_WAITS int monitor_delete(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_tls_commands[] = {
     { "tls", NULL, "Show or replace the server certificate of the client ports", "tls", tls_show,
-      CLI_CLUSTER | CLI_TIMED | CLI_SHARED_FLAGS, .old_name = "door" },
+      CLI_CLUSTER | CLI_TIMED | CLI_SHARED_FLAGS, CLI_FLAGS(CLI_FLAG_JSON), .old_name = "door" },
     { "tls set", "DNS_NAME CERTIFICATE_FILE KEY_FILE",
       "Present this certificate to clients that use the DNS name",
       "tls set db.example.com chain.pem key.pem", tls_set, CLI_CLUSTER | CLI_TIMED },
@@ -196,7 +210,8 @@ const struct cli_command cli_tls_commands[] = {
     { "monitor", NULL, "Manage the tokens that read metrics and admin pages" },
     { "monitor create", "NAME", "Print a new token for a monitoring system",
       "monitor create prometheus", monitor_add, CLI_CLUSTER },
-    { "monitor list", NULL, "List the monitors", "monitor list", monitors_show, CLI_CLUSTER },
+    { "monitor list", NULL, "List the monitors", "monitor list", monitors_show, CLI_CLUSTER,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "monitor delete", "NAME", "Revoke a monitor's token", "monitor delete prometheus",
       monitor_delete, CLI_CLUSTER },
     { 0 },

@@ -187,7 +187,10 @@ static CH_WAITS struct base_status abandon(struct backing *b)
         return base_status_make(BASE_CANCELLED, "nothing has changed");
     BASE_TRY(bak_abandon(b->cli->env, &b->cell, options));
     cli_progress_clear();
-    printf("backups include %s again\n", part);
+    if (b->json)
+        cli_json_show(json_pack("{so}", "abandoned", cli_json_text(part)));
+    else
+        printf("backups include %s again\n", part);
     return BASE_STATUS_OK;
 }
 
@@ -196,21 +199,31 @@ static CH_WAITS struct base_status delete (struct backing *b)
     bool kept;
 
     BASE_TRY(bak_delete(b->store, b->name, &kept));
-    printf("deleted %s%s\n", b->name,
-           kept ? "; its chunks stay, because a backup is being made: the next delete removes them"
-                : "");
+    if (b->json)
+        cli_json_show(json_pack("{so sb}", "backup", cli_json_text(b->name), "chunksKept", kept));
+    else
+        printf(
+            "deleted %s%s\n", b->name,
+            kept ? "; its chunks stay, because a backup is being made: the next delete removes them"
+                 : "");
     return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status list(struct backing *b)
 {
-    static const char *const heads[] = { "BACKUP", "PART", "ROWS", "MIB", "AS OF" };
-    struct cli_table table;
+    static const struct cli_table_column columns[] = { { "BACKUP", "backup" },
+                                                       { "PART", "part" },
+                                                       { "ROWS", "rows", CLI_JSON_AS_NUMBER },
+                                                       { "MIB" },
+                                                       { NULL, "bytes", CLI_JSON_AS_NUMBER },
+                                                       { "AS OF" },
+                                                       { NULL, "asOf" },
+                                                       { 0 } };
+    struct cli_table table = cli_table_of(b->arena, columns);
     char **names;
     size_t count, unread = 0;
 
     BASE_TRY(bak_list(b->store, b->arena, &names, &count));
-    cli_table_init(&table, b->arena, 5, heads);
     for (size_t i = 0; i < count; i++) {
         bak_manifest *manifest;
         struct base_status status = bak_manifest_read(b->store, names[i], b->arena, &manifest);
@@ -224,11 +237,14 @@ static CH_WAITS struct base_status list(struct backing *b)
         for (size_t k = 0; k < manifest->n_parts; k++) {
             const bak_part *part = manifest->parts[k];
             uint64_t at = part->timestamp ? part->timestamp : manifest->timestamp;
+            const char *as_of = part->table ? NULL : cli_time_text(b->cli, at);
             const char *cells[] = { names[i],
                                     base_bytes_show(b->arena, ch_bytes_of(part->name), 300),
                                     base_arena_printf(b->arena, "%" PRIu64, part->rows),
                                     base_arena_printf(b->arena, "%.1f", mib(part->bytes)),
-                                    part->table ? "" : cli_time_text(b->cli, at) };
+                                    cli_decimal(b->arena, part->bytes),
+                                    as_of ?: "",
+                                    as_of };
 
             cli_table_row(&table, cells);
         }
@@ -236,7 +252,7 @@ static CH_WAITS struct base_status list(struct backing *b)
         if (bak_is_damaged(manifest, NULL))
             BASE_TRY(warn_if_partial(b));
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, b->json, "backups");
     return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %zu backups cannot be read", unread,
                                      count)
                   : BASE_STATUS_OK;
@@ -295,9 +311,14 @@ static CH_WAITS struct base_status history(struct backing *b)
                                    on ? TXN_RETENTION_WEEK_S : 0,
                                    ch_in(b->cli->env, CALL_S * CH_S)));
     BASE_TRY(ask_history(b, &kept));
-    printf("%s keeps old versions for %s, and can be read back to %s\n", database,
-           cli_period_text(b->cli, (int64_t)kept.retention_s),
-           cli_time_text(b->cli, kept.earliest));
+    if (b->json)
+        cli_json_show(json_pack("{so sI ss}", "database", cli_json_text(database),
+                                "retentionSeconds", (json_int_t)kept.retention_s, "earliestTime",
+                                cli_time_text(b->cli, kept.earliest)));
+    else
+        printf("%s keeps old versions for %s, and can be read back to %s\n", database,
+               cli_period_text(b->cli, (int64_t)kept.retention_s),
+               cli_time_text(b->cli, kept.earliest));
     return BASE_STATUS_OK;
 }
 
@@ -586,7 +607,7 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
     return verb_run(cli, args, &(struct verb){ "clone", "cloning", "made", clone_database });
 }
 
-/* Released versions accept --rate, --resume, --json and --yes with every verb here. Each verb hides
+/* Released versions accept --rate, --resume and --yes with every verb here. Each verb hides
  * those that it ignores. CLI_SHARED_FLAGS would also ignore --at, which is unsafe. */
 // clang-format off
 #define HIDDEN_RATE { "--rate", CLI_TEXT, "SIZE" }
@@ -603,8 +624,8 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
 // clang-format on
 #define LIVE (CLI_CLUSTER | CLI_TIMED)
 
-static const struct cli_flag key_only[] = { CLI_FLAG_KEY,     HIDDEN_RATE,     HIDDEN("--resume"),
-                                            HIDDEN("--json"), HIDDEN("--yes"), { 0 } };
+static const struct cli_flag key_only[] = { CLI_FLAG_KEY,  HIDDEN_RATE,     HIDDEN("--resume"),
+                                            CLI_FLAG_JSON, HIDDEN("--yes"), { 0 } };
 
 const struct cli_command cli_backup_commands[] = {
     { "backup", NULL, "Back up and restore data, and recover it to a point in time",
@@ -631,7 +652,7 @@ const struct cli_command cli_backup_commands[] = {
     { "backup history", "[on|off]", "Show or set a database's point-in-time recovery (7 days)",
       "backup history on --database projects/shop/databases/main", history_run, LIVE,
       CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The database.", .required = true }, CLI_FLAG_YES,
-                HIDDEN_RATE, HIDDEN("--resume"), HIDDEN("--json")) },
+                HIDDEN_RATE, HIDDEN("--resume"), CLI_FLAG_JSON) },
     { "backup clone", NULL, "Copy a database as it was at an earlier time",
       "backup clone --database projects/p/databases/a --at 90m --as projects/p/databases/b",
       clone_run, LIVE | CLI_ANNOUNCED,
@@ -643,6 +664,6 @@ const struct cli_command cli_backup_commands[] = {
       "backup abandon --database projects/p/databases/b", abandon_run, LIVE | CLI_ANNOUNCED,
       CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The unfinished database." },
                 { "--table", CLI_TEXT, "NAME", "The unfinished table." }, CLI_FLAG_YES, HIDDEN_RATE,
-                HIDDEN("--resume"), HIDDEN("--json")) },
+                HIDDEN("--resume"), CLI_FLAG_JSON) },
     { 0 },
 };

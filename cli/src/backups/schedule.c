@@ -45,8 +45,32 @@ static void warn(struct cli *cli, const struct bak_plan *plan)
     size_t count = bak_warnings(plan, now_s(cli), &cli->arena, warnings);
 
     for (size_t i = 0; i < count; i++)
-        printf("%s: %s\n", warnings[i].text,
-               cli_one_line(&cli->arena, base_bytes_str(warnings[i].cause)));
+        fprintf(cli_remarks(cli), "%s: %s\n", warnings[i].text,
+                cli_one_line(&cli->arena, base_bytes_str(warnings[i].cause)));
+}
+
+static json_t *text_or_null(struct cli *cli, ProtobufCBinaryData text)
+{
+    return cli_json_text(text.len ? cli_str(cli, text) : NULL);
+}
+
+static json_t *schedule_json(struct cli *cli, const struct bak_plan *plan)
+{
+    const bak_schedule *schedule = plan->schedule;
+    const bak_record *record = plan->record;
+    const char *at = base_arena_printf(&cli->arena, "%02d:%02d", (int)(schedule->offset_s / HOUR_S),
+                                       (int)(schedule->offset_s / 60 % 60));
+
+    return json_pack(
+        "{so so sI ss sI sb so so so ss? ss?}", "target", text_or_null(cli, schedule->target),
+        "machine", text_or_null(cli, schedule->machine), "everySeconds",
+        (json_int_t)schedule->every_s, "at", at, "keepSeconds", (json_int_t)schedule->keep_s,
+        "encrypted", schedule->key != NULL, "keyId",
+        schedule->key ? text_or_null(cli, schedule->key->id) : json_null(), "bytesPerSecond",
+        schedule->rate ? json_integer((json_int_t)schedule->rate) : json_null(), "lastGood",
+        text_or_null(cli, record->good), "runningSince",
+        record->running ? when(cli, record->tried_s) : NULL, "next",
+        record->running ? NULL : when(cli, bak_due(plan, now_s(cli))));
 }
 
 static CH_WAITS struct base_status show(struct cli *cli)
@@ -54,6 +78,13 @@ static CH_WAITS struct base_status show(struct cli *cli)
     struct bak_plan plan = { 0 };
 
     BASE_TRY(console_backup_plan(cli_observed(cli), &cli->arena, &plan));
+    if (cli->json) {
+        cli_json_show(
+            json_pack("{so}", "schedule", plan.schedule ? schedule_json(cli, &plan) : json_null()));
+        if (plan.schedule)
+            warn(cli, &plan);
+        return BASE_STATUS_OK;
+    }
     if (!plan.schedule) {
         printf("no backups are scheduled\n");
         return BASE_STATUS_OK;
@@ -261,6 +292,7 @@ static CH_WAITS int schedule_run(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_schedule_commands[] = {
     { "backup schedule", "[TARGET|off]", "Show, change or turn off scheduled backups",
       "backup schedule s3://vault/strata --keep 30d", schedule_run, CLI_CLUSTER | CLI_TIMED, flags,
+      CLI_FLAGS(CLI_FLAG_JSON),
       .details = "A directory must be an absolute path on the cluster's machines." },
     { 0 },
 };

@@ -66,13 +66,18 @@ static const char *kind_of(struct cli *cli, const CLI_PB(JobSpec) * spec)
 
 static CH_WAITS struct base_status list(struct cli *cli)
 {
-    static const char *const heads[] = { "JOB",     "TASKS", "RUNNING", "HEALTHY",
-                                         "COMMAND", "FRONT", "" };
+    static const struct cli_table_column columns[] = { { "JOB", "job" },
+                                                       { "TASKS", "tasks", CLI_JSON_AS_NUMBER },
+                                                       { "RUNNING", "running", CLI_JSON_AS_NUMBER },
+                                                       { "HEALTHY", "healthy", CLI_JSON_AS_NUMBER },
+                                                       { "COMMAND", "command" },
+                                                       { "FRONT", "front" },
+                                                       { "", "note" },
+                                                       { 0 } };
     CLI_PB(ListJobsReply) *reply = NULL;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
 
     BASE_TRY(cli_jobs_get(cli, &reply));
-    cli_table_init(&table, &cli->arena, 7, heads);
     for (size_t i = 0; i < reply->n_jobs; i++) {
         const CLI_PB(Job) *job = reply->jobs[i];
         const char *cells[] = { cli_str(cli, job->spec->name),
@@ -85,7 +90,7 @@ static CH_WAITS struct base_status list(struct cli *cli)
 
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "jobs");
     return BASE_STATUS_OK;
 }
 
@@ -124,7 +129,8 @@ static CH_WAITS int job_kill(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_job_commands[] = {
     { "job", NULL, "List, add, change or stop jobs", .traits = CLI_SHARED_FLAGS },
-    { "job list", NULL, "List the jobs", "job list", job_list, CLI_CLUSTER },
+    { "job list", NULL, "List the jobs", "job list", job_list, CLI_CLUSTER,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "job submit", "FILE", "Start a new job from a job file", "job submit guest-book.yaml",
       job_submit, CLI_CLUSTER },
     { "job update", "FILE", "Apply a job file to its job, one task at a time",

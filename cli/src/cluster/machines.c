@@ -20,14 +20,24 @@ enum { ELECTION_MS = 5000, FINISH_MS = 75000 /* the agent has killed a removed t
 
 static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
 {
-    static const char *const heads[] = { "MACHINE", "ADDRESS", "ZONE", "POWER",
-                                         "MODE",    "TASKS",   "DISK" };
+    static const struct cli_table_column columns[] = { { "MACHINE", "machine" },
+                                                       { "ADDRESS", "address" },
+                                                       { "ZONE", "zone" },
+                                                       { "POWER", "power" },
+                                                       { "MODE" },
+                                                       { "TASKS", "tasks", CLI_JSON_AS_NUMBER },
+                                                       { "DISK" },
+                                                       { NULL, "mode" },
+                                                       { NULL, "degraded", CLI_JSON_AS_BOOLEAN },
+                                                       { NULL, "diskUsedBytes",
+                                                         CLI_JSON_AS_NUMBER },
+                                                       { NULL, "diskBytes", CLI_JSON_AS_NUMBER },
+                                                       { 0 } };
     CLI_PB(ListMachinesReply) *reply = NULL;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
 
     if (base_status_drop(cli_machines_list(cli, ASK_MS, &reply)) != BASE_OK)
         reply = NULL; /* the cell may be down */
-    cli_table_init(&table, &cli->arena, 7, heads);
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const struct clu_cluster_machine *machine = &cli->cell.machines[i];
         const CLI_PB(Machine) *known = cli_machine_of(reply, machine->name);
@@ -43,16 +53,20 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
             known ? base_arena_printf(&cli->arena, "%s%s", cli_machine_mode(cli, known),
                                       known->degraded ? ",degraded" : "")
                   : "-",
-            known ? base_arena_printf(&cli->arena, "%" PRIu32, known->tasks) : "-",
+            known ? cli_decimal(&cli->arena, known->tasks) : NULL,
             known ? base_arena_printf(&cli->arena, "%" PRIu64 "/%" PRIu64 "M",
                                       known->used->disk_bytes >> 20,
                                       known->capacity->disk_bytes >> 20)
                   : "-",
+            known ? cli_machine_mode(cli, known) : NULL,
+            known ? cli_yes_no(known->degraded) : NULL,
+            known ? cli_decimal(&cli->arena, known->used->disk_bytes) : NULL,
+            known ? cli_decimal(&cli->arena, known->capacity->disk_bytes) : NULL,
         };
 
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "machines");
     return CLI_OK;
 }
 
@@ -587,7 +601,8 @@ static const struct cli_flag removal_flags[] = {
 
 const struct cli_command cli_machine_commands[] = {
     { "machine", NULL, "List, add, drain, stop or remove machines", .traits = CLI_SHARED_FLAGS },
-    { "machine list", NULL, "List the machines", "machine list", list, TRAITS },
+    { "machine list", NULL, "List the machines", "machine list", list, TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "machine cordon", "NAME", "Give a machine no new tasks", "machine cordon m2", machine_cordon,
       TRAITS },
     { "machine uncordon", "NAME", "End a cordon, a drain or maintenance", "machine uncordon m2",

@@ -39,42 +39,61 @@ static CH_WAITS struct base_status blockmasters_view(struct cli *cli, struct cli
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS void etcd_masters_print(struct cli *cli)
+/* Without --json it prints the rows too, in lines without heads. */
+static CH_WAITS struct cli_table etcd_masters_show(struct cli *cli)
 {
+    static const struct cli_table_column columns[] = {
+        { NULL, "member" }, { NULL, "machine" }, { NULL, "role" }, { 0 }
+    };
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     CLI_PB(ListMachinesReply) *machines = NULL;
     bool led = base_status_drop(cli_machines_list(cli, CLI_CALL_MS, &machines)) == BASE_OK;
 
-    printf("the cluster's state is in %s; the clustermasters:\n", cli->cell.state);
+    if (!cli->json)
+        printf("the cluster's state is in %s; the clustermasters:\n", cli->cell.state);
     for (size_t i = 0; i < cli->cell.master_count; i++) {
         const char *address = cli_master_address(cli, cli->cell.masters[i]);
+        const char *role = led && strcmp(address, ch_leader_address(cli->master)) == 0 ? "leader"
+                           : cli_serving(cli, address)                                 ? "standby"
+                                                                                       : "silent";
 
-        printf("%s  %s  %s\n", address, cli->cell.masters[i],
-               led && strcmp(address, ch_leader_address(cli->master)) == 0 ? "leader"
-               : cli_serving(cli, address)                                 ? "standby"
-                                                                           : "silent");
+        cli_table_row(&table, (const char *[]){ address, cli->cell.masters[i], role });
+        if (!cli->json)
+            printf("%s  %s  %s\n", address, cli->cell.masters[i], role);
     }
     if (!led && cli_is_fleet(cli))
-        printf("none leads; on one of these machines, strata masters etcd tests the way to etcd\n");
+        fprintf(
+            cli_remarks(cli),
+            "none leads; on one of these machines, strata masters etcd tests the way to etcd\n");
+    return table;
 }
 
 static CH_WAITS int show(struct cli *cli, const struct cli_args *args)
 {
     struct cli_group view;
-    struct base_status status;
+    struct cli_table first;
 
     if (*cli->cell.state) {
-        etcd_masters_print(cli);
+        first = etcd_masters_show(cli);
     } else {
         clustermasters_view(cli, &view);
-        cli_group_print(cli, "CLUSTERMASTER", &view);
+        first = cli_group_table(cli, "CLUSTERMASTER", &view);
+        if (!cli->json)
+            cli_table_print(&first, stdout);
     }
-    printf("\n");
-    status = blockmasters_view(cli, &view);
-    if (base_failed(status))
-        return cli_fail(cli, status);
-    if (view.count > 0)
-        cli_group_print(cli, "BLOCKMASTER", &view);
-    return CLI_OK;
+    if (!cli->json)
+        printf("\n");
+    struct base_status status = blockmasters_view(cli, &view);
+    struct cli_table second = cli_group_table(cli, "BLOCKMASTER", &view);
+
+    if (cli->json)
+        cli_json_show(json_pack("{so so so}", "etcd",
+                                cli_json_text(*cli->cell.state ? cli->cell.state : NULL),
+                                "clustermasters", cli_table_json(&first), "blockmasters",
+                                base_failed(status) ? json_null() : cli_table_json(&second)));
+    else if (view.count > 0)
+        cli_table_print(&second, stdout);
+    return cli_exit(cli, status);
 }
 
 static size_t voters(const struct cli_group *view)
@@ -395,7 +414,7 @@ static CH_WAITS int masters_change(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_master_commands[] = {
     { "masters", NULL, "Show the clustermasters and blockmasters, and which of them lead",
-      "masters", show, CLI_CLUSTER | CLI_SHARED_FLAGS },
+      "masters", show, CLI_CLUSTER | CLI_SHARED_FLAGS, CLI_FLAGS(CLI_FLAG_JSON) },
     { "masters add", "[clustermaster|blockmaster] [MACHINE]",
       "Add a clustermaster on a machine of a local cluster, or a blockmaster", "masters add m4",
       masters_change, CLI_CLUSTER },

@@ -25,9 +25,15 @@ static CH_WAITS struct base_status show(struct cli *cli)
                            &setting, &revision));
     BASE_TRY(cli_name_read(cli, base_arena_printf(&cli->arena, CH_SCALING_STATE_NAME, cell), &state,
                            &revision));
-    if (strcmp(setting, "on") != 0)
+    bool on = strcmp(setting, "on") == 0;
+    bool followed = *state && strcmp(state, "off") != 0; /* by the clustermaster */
+
+    if (cli->json)
+        cli_json_show(
+            json_pack("{sb so}", "on", on, "state", cli_json_text(on && followed ? state : NULL)));
+    else if (!on)
         puts("scaling is off; strata scaling on lets tasks and shards follow machines and load");
-    else if (!*state || strcmp(state, "off") == 0) /* the clustermaster has yet to follow */
+    else if (!followed)
         puts("scaling is on");
     else
         printf("scaling is on and %s\n", base_bytes_show(&cli->arena, base_bytes_str(state), 256));
@@ -64,7 +70,7 @@ static CH_WAITS int scaling_off(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_scaling_commands[] = {
     { "scaling", NULL, "Show whether tasks and shards follow the machines and the load", "scaling",
-      scaling_show, CLI_CLUSTER,
+      scaling_show, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON),
       .details = "Scaling is on in a new cluster, and off in one that began with version 1.3.0 or "
                  "earlier. It pauses during a fault or an upgrade. Each zone has its own switch." },
     { "scaling on", NULL, "Add and move tasks and shards automatically", "scaling on", scaling_on,

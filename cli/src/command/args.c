@@ -344,7 +344,8 @@ static bool flag_check(const struct parser *p, const struct typed_flag *typed)
     struct cli_given given = { flag, typed->value ? typed->value : "" };
 
     if (!flag)
-        return (typed->known && p->noun && p->noun->traits & CLI_SHARED_FLAGS) ||
+        return (typed->known && p->noun && p->noun->traits & CLI_SHARED_FLAGS &&
+                strcmp(typed->name, "--json") != 0) ||
                flag_unknown(p, typed->name);
     bool twice = flag->type != CLI_LIST && cli_has(args, flag->name);
     const char *wrong = twice                                       ? "is given twice"
@@ -362,6 +363,16 @@ static bool flag_check(const struct parser *p, const struct typed_flag *typed)
         return false;
     args->given[args->given_count++] = given;
     return true;
+}
+
+static void switches_take(const struct parser *p)
+{
+    for (size_t i = 0; i < p->typed_count; i++) {
+        const struct cli_flag *flag = flag_find(p->args->command, p->typed[i].name);
+
+        if (flag && flag->type == CLI_SWITCH)
+            p->args->given[p->args->given_count++] = (struct cli_given){ flag, "" };
+    }
 }
 
 static bool required_flags_check(const struct cli_args *args)
@@ -438,8 +449,10 @@ bool cli_args_parse(const struct cli_section *table, int argc, char **argv,
         cli_help_print(table, args->command, stderr);
         return false;
     }
-    if (args->command->traits & CLI_IGNORES_ARGUMENTS)
+    if (args->command->traits & CLI_IGNORES_ARGUMENTS) {
+        switches_take(&p);
         return true;
+    }
     for (size_t i = 0; i < p.typed_count; i++)
         if (!flag_check(&p, &p.typed[i]))
             return false;

@@ -54,9 +54,9 @@ enum cli_traits {
     CLI_DASH_WORDS = 1 << 6, /* an unknown flag is a word, such as -KILL */
     CLI_HIDDEN = 1 << 7,     /* for Strata's own use: only its own help shows it */
     /* On the entry of a noun: each verb accepts and ignores the flags of the other verbs, as
-     * earlier releases did. */
+     * earlier releases did. --json is an exception, because it promises JSON. */
     CLI_SHARED_FLAGS = 1 << 8,
-    CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it */
+    CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it; its own switches count */
     CLI_READS_STDIN = 1 << 10,      /* its word may be "-" */
     CLI_ANNOUNCED = 1 << 11         /* call cli_announce first */
 };

@@ -46,6 +46,7 @@ struct cli {
     struct clu_cluster cell;
     bool cell_there; /* cell.json was there */
     bool as_machine; /* in a fleet: DIR/admin is not used */
+    bool json;       /* --json was given, so stdout gets nothing else */
     struct ch_leader *master;
     struct console_cell *observed;
     struct {
@@ -123,6 +124,8 @@ struct console_cell *cli_observed(struct cli *cli);
 const char *cli_console_text(struct cli *cli) CH_WAITS;
 /* Closes all connections to the cell. */
 void cli_disconnect(struct cli *cli) CH_WAITS;
+/* Where a remark beside the result goes: stdout, but stderr with --json. */
+FILE *cli_remarks(const struct cli *cli);
 /* Prints a message as indented JSON. Returns the exit value. */
 int cli_json_print(struct cli *cli, const void *message);
 /* One call to the leading clustermaster; method: an index of the Cell service. `reply` lives in

@@ -135,25 +135,46 @@ static void variable_put(struct base_buf *out, const char *name, const char *val
     base_buf_put_u8(out, '\n');
 }
 
+/* Appends the variables to `lines`, and sets them in `object`. Either may be NULL. */
+static void variables_put(struct base_arena *arena, const char *datastore, const char *bigtable,
+                          const char *project, const char *dir, struct base_buf *lines,
+                          json_t *object)
+{
+    const char *const variables[][2] = {
+        { "DATASTORE_EMULATOR_HOST", datastore },
+        { "BIGTABLE_EMULATOR_HOST", bigtable },
+        { "DATASTORE_HOST", datastore ? base_arena_printf(arena, "http://%s", datastore) : NULL },
+        { "DATASTORE_EMULATOR_HOST_PATH",
+          datastore ? base_arena_printf(arena, "%s/datastore", datastore) : NULL },
+        { "BIGTABLE_INSTANCE_ADMIN_EMULATOR_HOST", bigtable },
+        { "DATASTORE_PROJECT_ID", project },
+        { "DATASTORE_DATASET", project },
+        { "GOOGLE_CLOUD_PROJECT", project },
+        { "STRATA_DIR", dir },
+    };
+
+    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+        if (variables[i][1] && lines)
+            variable_put(lines, variables[i][0], variables[i][1]);
+        if (variables[i][1] && object)
+            json_object_set_new(object, variables[i][0], cli_json_text(variables[i][1]));
+    }
+}
+
 struct base_bytes cli_variables_text(struct base_arena *arena, const char *datastore,
                                      const char *bigtable, const char *project, const char *dir)
 {
     struct base_buf out = { 0 };
 
-    if (datastore)
-        variable_put(&out, "DATASTORE_EMULATOR_HOST", datastore);
-    if (bigtable)
-        variable_put(&out, "BIGTABLE_EMULATOR_HOST", bigtable);
-    if (datastore) {
-        variable_put(&out, "DATASTORE_HOST", base_arena_printf(arena, "http://%s", datastore));
-        variable_put(&out, "DATASTORE_EMULATOR_HOST_PATH",
-                     base_arena_printf(arena, "%s/datastore", datastore));
-    }
-    if (bigtable)
-        variable_put(&out, "BIGTABLE_INSTANCE_ADMIN_EMULATOR_HOST", bigtable);
-    variable_put(&out, "DATASTORE_PROJECT_ID", project);
-    variable_put(&out, "DATASTORE_DATASET", project);
-    variable_put(&out, "GOOGLE_CLOUD_PROJECT", project);
-    variable_put(&out, "STRATA_DIR", dir);
+    variables_put(arena, datastore, bigtable, project, dir, &out, NULL);
     return base_buf_keep(arena, &out);
+}
+
+json_t *cli_variables_json(struct base_arena *arena, const char *datastore, const char *bigtable,
+                           const char *project, const char *dir)
+{
+    json_t *object = json_object();
+
+    variables_put(arena, datastore, bigtable, project, dir, NULL, object);
+    return object;
 }

@@ -28,5 +28,8 @@ struct base_status cli_emulator_write(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
  * API is not served. */
 struct base_bytes cli_variables_text(struct base_arena *arena, const char *datastore,
                                      const char *bigtable, const char *project, const char *dir);
+/* The same as a new JSON object. */
+json_t *cli_variables_json(struct base_arena *arena, const char *datastore, const char *bigtable,
+                           const char *project, const char *dir);
 
 #endif

@@ -133,40 +133,47 @@ static const char *role_of(const struct cli_group *group, const struct cli_membe
 
 /* ---- printing ---- */
 
-static const char *number(struct cli *cli, uint64_t value)
-{
-    return base_arena_printf(&cli->arena, "%" PRIu64, value);
-}
-
 static void row_put(struct cli *cli, struct cli_table *table, const struct cli_group *group,
                     const struct cli_member *member)
 {
     const CON_PB(GetGroupReply__MemberState) *state = cli_group_state(group, member->target);
     const CON_PB(GetGroupReply) *own = member->reply;
+    struct base_arena *arena = &cli->arena;
+    const char *heard = !leads(member) && state && state->heard_ms >= 0
+                            ? cli_decimal(arena, (uint64_t)state->heard_ms)
+                            : NULL;
     const char *cells[] = {
         member->target,
-        *member->machine ? member->machine : "-",
+        *member->machine ? member->machine : NULL,
         role_of(group, member),
-        own ? number(cli, own->term) : "-",
-        own ? number(cli, own->applied) : "-",
-        own && own->last >= own->applied ? number(cli, own->last - own->applied) : "-",
-        leads(member) ? "-"
-        : state && state->heard_ms >= 0
-            ? base_arena_printf(&cli->arena, "%" PRId64 " ms ago", (int64_t)state->heard_ms)
-        : cli_group_leader(group) ? "never"
-                                  : "-",
+        own ? cli_decimal(arena, own->term) : NULL,
+        own ? cli_decimal(arena, own->applied) : NULL,
+        own && own->last >= own->applied ? cli_decimal(arena, own->last - own->applied) : NULL,
+        heard                                       ? base_arena_printf(arena, "%s ms ago", heard)
+        : !leads(member) && cli_group_leader(group) ? "never"
+                                                    : NULL,
+        heard,
         own ? "answers" : member->trouble,
     };
 
     cli_table_row(table, cells);
 }
 
-void cli_group_print(struct cli *cli, const char *title, const struct cli_group *group)
+struct cli_table cli_group_table(struct cli *cli, const char *title, const struct cli_group *group)
 {
-    const char *heads[] = { title, "MACHINE", "ROLE", "TERM", "APPLIED", "BEHIND", "HEARD", "" };
-    struct cli_table table;
+    static const struct cli_table_column columns[] = { { "", "member" },
+                                                       { "MACHINE", "machine" },
+                                                       { "ROLE", "role" },
+                                                       { "TERM", "term", CLI_JSON_AS_NUMBER },
+                                                       { "APPLIED", "applied", CLI_JSON_AS_NUMBER },
+                                                       { "BEHIND", "behind", CLI_JSON_AS_NUMBER },
+                                                       { "HEARD" },
+                                                       { NULL, "heardMsAgo", CLI_JSON_AS_NUMBER },
+                                                       { "", "state" },
+                                                       { 0 } };
+    struct cli_table table = cli_table_of(&cli->arena, columns);
 
-    cli_table_init(&table, &cli->arena, 8, heads);
+    table.text[0] = title;
     for (size_t i = 0; i < group->count; i++)
         row_put(cli, &table, group, &group->members[i]);
     for (size_t k = 0; group->told && k < group->told->n_members; k++) {
@@ -181,7 +188,7 @@ void cli_group_print(struct cli *cli, const char *title, const struct cli_group 
         if (!known)
             row_put(cli, &table, group, &other);
     }
-    cli_table_print(&table, stdout);
+    return table;
 }
 
 /* ---- changing ---- */

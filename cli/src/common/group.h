@@ -38,8 +38,8 @@ const CON_PB(GetGroupReply__MemberState) *
     cli_group_state(const struct cli_group *group, const char *target);
 /* The member that leads, by its own word. NULL: none is known. */
 const struct cli_member *cli_group_leader(const struct cli_group *group);
-/* Prints a row for each member, also for those of whom only the group knows. */
-void cli_group_print(struct cli *cli, const char *title, const struct cli_group *group);
+/* A row for each member, also for those of whom only the group knows. */
+struct cli_table cli_group_table(struct cli *cli, const char *title, const struct cli_group *group);
 
 /* Hands leadership to a member, by its target. NULL: to the one that has most of the log. */
 struct base_status cli_group_move_lead(struct cli *cli, const struct cli_group *group,

@@ -33,6 +33,11 @@ void cli_disconnect(struct cli *cli)
     cli->observed = NULL;
 }
 
+FILE *cli_remarks(const struct cli *cli)
+{
+    return cli->json ? stderr : stdout;
+}
+
 int cli_json_print(struct cli *cli, const void *message)
 {
     struct base_buf text = { 0 };
@@ -42,9 +47,7 @@ int cli_json_print(struct cli *cli, const void *message)
     base_buf_free(&text);
     if (base_failed(status))
         return cli_fail(cli, status);
-    json_dumpf(json, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
-    json_decref(json);
-    putchar('\n');
+    cli_json_show(json);
     return CLI_OK;
 }
 

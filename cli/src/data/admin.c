@@ -32,32 +32,41 @@ static const char *database_name(struct cli_db *db, const char *id)
 
 static CH_WAITS struct base_status list(struct cli_db *db)
 {
-    static const char *const heads[] = { "DATABASE", "CONCURRENCY", "RETENTION", "PROTECTED" };
+    static const struct cli_table_column columns[] = {
+        { "DATABASE", "database" },
+        { NULL, "name" },
+        { "CONCURRENCY", "concurrency" },
+        { "RETENTION" },
+        { NULL, "retentionSeconds", CLI_JSON_AS_NUMBER },
+        { "PROTECTED", "protected", CLI_JSON_AS_BOOLEAN },
+        { 0 }
+    };
     ADMIN(ListDatabasesRequest)
     request = GOOGLE__FIRESTORE__ADMIN__V1__LIST_DATABASES_REQUEST__INIT;
     ADMIN(ListDatabasesResponse) * reply;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&db->cli->arena, columns);
 
     request.parent = ch_data_str(project_name(db));
     BASE_TRY(cli_db_call(db, METHOD(LIST_DATABASES), &request, &reply));
     if (reply->n_databases <= 1) /* the default one is listed in any project */
         cli_missing_note(db->cli, db->project, NULL);
-    cli_table_init(&table, &db->cli->arena, 4, heads);
     for (size_t i = 0; i < reply->n_databases; i++) {
         const ADMIN(Database) *database = reply->databases[i];
         const Google__Protobuf__Duration *retention = database->version_retention_period;
         const char *name = cli_str(db->cli, database->name), *slash = strrchr(name, '/');
         const char *cells[] = {
             slash ? slash + 1 : name,
+            name,
             database->concurrency_mode == DATABASE(CONCURRENCY_MODE__PESSIMISTIC) ? "pessimistic"
                                                                                   : "optimistic",
             cli_period_text(db->cli, retention ? retention->seconds : 0),
-            database->delete_protection_state == PROTECTION(ENABLED) ? "yes" : "no"
+            cli_decimal(&db->cli->arena, retention ? (uint64_t)retention->seconds : 0),
+            cli_yes_no(database->delete_protection_state == PROTECTION(ENABLED))
         };
 
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, db->json, "databases");
     return BASE_STATUS_OK;
 }
 
@@ -187,8 +196,11 @@ static CH_WAITS struct base_status deletion_follow(struct cli_db *db,
     bool unsure = failed && operation->error->code == BASE_UNAVAILABLE;
 
     cli_progress_clear();
-    printf("deleted %" PRId64 " entit%s%s\n", deleted, deleted == 1 ? "y" : "ies",
-           unsure ? ", and perhaps more" : "");
+    if (db->json)
+        cli_json_show(json_pack("{sI}", "entities", (json_int_t)deleted));
+    else
+        printf("deleted %s%s\n", cli_counted(&db->page, (uint64_t)deleted, "entities"),
+               unsure ? ", and perhaps more" : "");
     if (!failed)
         return BASE_STATUS_OK;
     return base_status_make(BASE_ABORTED, "others remain: %s",
@@ -239,7 +251,7 @@ const struct cli_command cli_database_commands[] = {
     { "database", NULL, "List, create and delete the Datastore databases of a project",
       .details = "A database also exists as soon as a client writes to it." },
     { "database list", NULL, "List the databases", "database list", database_run, CLI_DB_TRAITS,
-      NULL, project },
+      CLI_FLAGS(CLI_FLAG_JSON), project },
     { "database create", "ID", "Create an empty database", "database create orders", database_run,
       CLI_DB_TRAITS,
       CLI_FLAGS(

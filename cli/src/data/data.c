@@ -279,7 +279,7 @@ const struct cli_command cli_data_commands[] = {
       CLI_FLAGS({ "--kinds", CLI_TEXT, "KIND,...", "All entities of these kinds." },
                 { "--namespaces", CLI_TEXT, "NAME,...",
                   "All entities in these namespaces. The default one is (default)." },
-                CLI_FLAG_YES, CLI_FLAG_JSON_IGNORED),
+                CLI_FLAG_YES, CLI_FLAG_JSON),
       cli_db_flags,
       "Unless you name namespaces, --kinds deletes in all of them. Entities that are written after "
       "the deletion began are kept." },

@@ -74,7 +74,7 @@ void cli_db_disconnect(struct cli_db *db)
 int cli_db_open(struct cli_db *db, struct cli *cli, const struct cli_args *args)
 {
     *db = cli_db_named(cli, args);
-    db->json = cli_takes(args, "--json") && cli_has(args, "--json");
+    db->json = cli->json;
     if (args->count > WORDS_MAX)
         return cli_usage(args, "there are more than %d arguments", WORDS_MAX);
     if (args->count > 0 && strcmp(args->words[0], "-") == 0 &&

@@ -25,7 +25,7 @@ struct cli_db {
 /* --project, --database and --namespace. */
 extern const struct cli_flag cli_db_flags[];
 #define CLI_DB_TRAITS (CLI_CLUSTER | CLI_RUNNING)
-/* For subcommands that have always accepted --json, and print the same without it. */
+/* For subcommands that have always accepted --json, and print JSON or nothing without it too. */
 // clang-format off
 #define CLI_FLAG_JSON_IGNORED { "--json", CLI_SWITCH }
 // clang-format on

@@ -48,8 +48,12 @@ static CH_WAITS struct base_status bucket_run(struct cli *cli, const struct cli_
     BASE_TRY(cli_name_get(cli, name, &value));
     BASE_TRY(ch_proto_decode(&strata__queryapi__v1__export_bucket__descriptor, value, &cli->arena,
                              &bucket));
-    printf("gs:// means %s\n", value.len ? cli_str(cli, ((export_bucket *)bucket)->url)
-                                         : "the queryservers' --export-dir");
+    const char *url = value.len ? cli_str(cli, ((export_bucket *)bucket)->url) : NULL;
+
+    if (cli->json)
+        cli_json_show(json_pack("{so}", "url", cli_json_text(url)));
+    else
+        printf("gs:// means %s\n", url ?: "the queryservers' --export-dir");
     return BASE_STATUS_OK;
 }
 
@@ -60,7 +64,7 @@ static CH_WAITS int run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_export_bucket_commands[] = {
     { "export-bucket", "[URL]", "Show or set the S3 bucket for exports through the API",
-      "export-bucket s3://vault/exports", run, CLI_CLUSTER | CLI_RUNNING,
+      "export-bucket s3://vault/exports", run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_JSON),
       .details = "URL is s3://BUCKET/PREFIX, or none. The cluster stores the S3 settings that your "
                  "AWS_* environment variables give." },
     { 0 },

@@ -36,10 +36,10 @@ static struct base_status bound_parse(const struct order *order, const char *tex
     return BASE_STATUS_OK;
 }
 
-/* The range behind a hot group begins with that group and one more byte. */
+/* NULL: there is no bound. The range behind a hot group begins with that group and one more byte. */
 static const char *bound_text(struct base_arena *arena, struct base_bytes group)
 {
-    const char *text = group.len ? base_bytes_show(arena, group, 200) : "-";
+    const char *text = group.len ? base_bytes_show(arena, group, 200) : NULL;
     struct base_buf name_space = { 0 };
     size_t root = base_take_ordered(&group, &name_space) ? qry_path_root_len(group) : 0;
     qry_key *key;
@@ -72,16 +72,20 @@ static CH_WAITS struct base_status move(const struct order *order, char **words)
 
 static CH_WAITS struct base_status show(const struct order *order, bool moved)
 {
+    static const struct cli_table_column columns[] = { { "SHARD", "shard" },
+                                                       { "LEADER", "leader" },
+                                                       { "ITS COMMITS/S", "commitsPerSecond",
+                                                         CLI_JSON_AS_NUMBER },
+                                                       { "GROUPS FROM", "from" },
+                                                       { 0 } };
     struct base_arena *arena = &order->cli->arena;
     struct txn_placed *ranges;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(arena, columns);
     size_t count;
 
     BASE_TRY(txn_placement(order->txn, order->database, order->deadline, arena, &ranges, &count));
     if (!moved && count == 1) /* any name has one range */
         cli_missing_note(order->cli, order->db->project, order->db->database);
-    cli_table_init(&table, arena, 4,
-                   (const char *[]){ "SHARD", "LEADER", "ITS COMMITS/S", "GROUPS FROM" });
     for (size_t i = 0; i < count; i++)
         cli_table_row(&table, (const char *[]){
                                   base_arena_printf(arena, "shard-%u", ranges[i].shard),
@@ -89,7 +93,7 @@ static CH_WAITS struct base_status show(const struct order *order, bool moved)
                                                           : strchr(ranges[i].leader + 1, '/') + 1,
                                   base_arena_printf(arena, "%" PRIu64, ranges[i].commits),
                                   bound_text(arena, ranges[i].start) });
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, order->cli->json, "ranges");
     return BASE_STATUS_OK;
 }
 
@@ -116,7 +120,7 @@ static CH_WAITS int groups_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_entity_group_commands[] = {
     { "entity-groups", NULL, "Show which shards have the entity groups of a database",
-      "entity-groups", groups_run, CLI_DB_TRAITS, .more_flags = cli_db_flags,
+      "entity-groups", groups_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags,
       .old_name = "groups" },
     { "entity-groups move", "FROM TO SHARD", "Move a range of entity groups to another shard",
       "entity-groups move City/5 - shard-1", groups_run,

@@ -22,6 +22,19 @@ static const char *state_of(const Strata__Queryapi__V1__Index *index)
                                 : "building";
 }
 
+/* As an index.yaml has them. */
+static json_t *properties_json(struct cli *cli, const Strata__Queryapi__V1__Index *index)
+{
+    json_t *list = json_array();
+
+    for (size_t k = 0; k < index->n_properties; k++)
+        json_array_append_new(
+            list,
+            json_pack("{so ss}", "name", cli_json_text(cli_str(cli, index->properties[k]->name)),
+                      "direction", index->properties[k]->descending ? "desc" : "asc"));
+    return list;
+}
+
 static void add_rows(struct cli *cli, struct cli_table *table,
                      Strata__Queryapi__V1__Index **indexes, size_t count, const char *what)
 {
@@ -35,7 +48,8 @@ static void add_rows(struct cli *cli, struct cli_table *table,
         const char *cells[] = { base_arena_printf(&cli->arena, "%" PRIu64, indexes[i]->id),
                                 cli_str(cli, indexes[i]->kind),
                                 (const char *)properties.data,
-                                indexes[i]->ancestor ? "yes" : "no",
+                                cli_json_keep(&cli->arena, properties_json(cli, indexes[i])),
+                                cli_yes_no(indexes[i]->ancestor),
                                 state_of(indexes[i]),
                                 indexes[i]->failure.len ? cli_str(cli, indexes[i]->failure)
                                                         : what };
@@ -44,8 +58,14 @@ static void add_rows(struct cli *cli, struct cli_table *table,
     }
 }
 
-static const char *const heads[] = { "ID", "KIND", "PROPERTIES", "ANCESTOR", "STATE", "" };
-enum { COLUMNS = sizeof(heads) / sizeof(heads[0]) };
+static const struct cli_table_column columns[] = { { "ID", "id", CLI_JSON_AS_NUMBER },
+                                                   { "KIND", "kind" },
+                                                   { "PROPERTIES" },
+                                                   { NULL, "properties", CLI_JSON_AS_JSON },
+                                                   { "ANCESTOR", "ancestor", CLI_JSON_AS_BOOLEAN },
+                                                   { "STATE", "state" },
+                                                   { "", "note" },
+                                                   { 0 } };
 
 /* ---- the progress of builds: a fiber asks for it while the call Load waits ---- */
 
@@ -162,7 +182,7 @@ struct base_status cli_index_load(struct cli_db *db, const char *path,
 static CH_WAITS struct base_status load(struct cli_db *db, const char *path)
 {
     Strata__Queryapi__V1__LoadReply *reply;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&db->cli->arena, columns);
     struct ch_gate watching;
     cli_missing_note(db->cli, db->project, db->database);
     ch_gate_init(&watching, db->cli->env, "builds");
@@ -170,10 +190,9 @@ static CH_WAITS struct base_status load(struct cli_db *db, const char *path)
     struct base_status status = cli_index_load(db, path, &reply);
     ch_gate_stop(&watching);
     BASE_TRY(status);
-    cli_table_init(&table, &db->page, COLUMNS, heads);
     add_rows(db->cli, &table, reply->added, reply->n_added, "added");
     add_rows(db->cli, &table, reply->present, reply->n_present, "existed");
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, db->json, "indexes");
     return status;
 }
 
@@ -220,23 +239,41 @@ static void print_yaml(const Strata__Queryapi__V1__ListReply *reply)
     }
 }
 
+/* The content of the index.yaml. YAML includes JSON, so it can be loaded too. */
+static json_t *file_json(struct cli *cli, const Strata__Queryapi__V1__ListReply *reply)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < reply->n_indexes; i++) {
+        const Strata__Queryapi__V1__Index *index = reply->indexes[i];
+
+        if (!index->deleting && !index->failure.len)
+            json_array_append_new(list, json_pack("{so sb so}", "kind",
+                                                  cli_json_text(cli_str(cli, index->kind)),
+                                                  "ancestor", index->ancestor, "properties",
+                                                  properties_json(cli, index)));
+    }
+    return json_pack("{so}", "indexes", list);
+}
+
 /* As a table, or as an index.yaml. */
 static CH_WAITS struct base_status list(struct cli_db *db, bool yaml)
 {
     Strata__Queryapi__V1__ListRequest request = STRATA__QUERYAPI__V1__LIST_REQUEST__INIT;
     Strata__Queryapi__V1__ListReply *reply;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&db->cli->arena, columns);
     request.project_id = ch_data_str(db->project);
     request.database_id = ch_data_str(db->database);
     BASE_TRY(cli_db_call(db, INDEXES(LIST), &request, &reply));
     if (!reply->n_indexes)
         cli_missing_note(db->cli, db->project, db->database);
-    cli_table_init(&table, &db->page, COLUMNS, heads);
     add_rows(db->cli, &table, reply->indexes, reply->n_indexes, "");
-    if (yaml)
+    if (yaml && db->json)
+        cli_json_show(file_json(db->cli, reply));
+    else if (yaml)
         print_yaml(reply);
     else
-        cli_table_print(&table, stdout);
+        cli_table_show(&table, db->json, "indexes");
     return BASE_STATUS_OK;
 }
 
@@ -294,20 +331,18 @@ static CH_WAITS int delete_run(struct cli *cli, const struct cli_args *args)
     return failed ? failed : cli_db_close(&db, delete_one(&db, args->words[0]));
 }
 
-static const struct cli_flag ignored[] = { CLI_FLAG_JSON_IGNORED, { 0 } };
-
 const struct cli_command cli_index_commands[] = {
     { "index", NULL, "Manage the composite indexes of a database",
       .details = "An index covers all namespaces." },
     { "index load", "FILE", "Add the indexes of a file, and wait until they are built",
-      "index load index.yaml", load_run, CLI_DB_TRAITS, ignored, cli_db_flags,
+      "index load index.yaml", load_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags,
       .details = "FILE is an index.yaml or a datastore-indexes.xml. An index that no query needs "
                  "is skipped with a note." },
     { "index list", NULL, "List the indexes and their states", "index list", list_run,
-      CLI_DB_TRAITS, ignored, cli_db_flags },
+      CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags },
     { "index yaml", NULL, "Print the indexes as an index.yaml", "index yaml", yaml_run,
-      CLI_DB_TRAITS, ignored, cli_db_flags },
-    { "index delete", "ID", "Delete an index", "index delete 3", delete_run, CLI_DB_TRAITS, ignored,
-      cli_db_flags },
+      CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags },
+    { "index delete", "ID", "Delete an index", "index delete 3", delete_run, CLI_DB_TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags },
     { 0 },
 };

@@ -99,8 +99,8 @@ static CH_WAITS struct base_status store(struct sample *s)
     ch_gather_many("sample", WRITERS, write_batches, s);
     double seconds = (double)(ch_now(s->db.cli->env) - begin) / 1e9;
     if (!base_failed(s->failure))
-        printf("stored %zu cities in %.1f s (%.0f a second)\n", s->count, seconds,
-               (double)s->count / seconds);
+        fprintf(cli_remarks(s->db.cli), "stored %s in %.1f s (%.0f a second)\n",
+                cli_counted(&s->db.page, s->count, "cities"), seconds, (double)s->count / seconds);
     return s->failure;
 }
 
@@ -161,10 +161,14 @@ static CH_WAITS struct base_status ask(struct cli_db *db, const char *gql, const
 
 static CH_WAITS struct base_status show(struct sample *s)
 {
-    static const char *const heads[] = { "QUERY", "ANSWER", "TIME" };
+    static const struct cli_table_column columns[] = { { "QUERY", "description" },
+                                                       { NULL, "gql" },
+                                                       { "ANSWER", "answer" },
+                                                       { "TIME" },
+                                                       { NULL, "milliseconds", CLI_JSON_AS_NUMBER },
+                                                       { 0 } };
     struct base_arena *arena = &s->db.cli->arena;
-    struct cli_table table;
-    cli_table_init(&table, arena, 3, heads);
+    struct cli_table table = cli_table_of(arena, columns);
     for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
         const char *answer;
         /* The first time makes the index that the query needs. */
@@ -172,10 +176,12 @@ static CH_WAITS struct base_status show(struct sample *s)
         ch_time begin = ch_now(s->db.cli->env);
         BASE_TRY(ask(&s->db, shown[i].gql, &answer));
         double ms = (double)(ch_now(s->db.cli->env) - begin) / 1e6;
-        const char *cells[] = { shown[i].what, answer, base_arena_printf(arena, "%.1f ms", ms) };
+        const char *cells[] = { shown[i].what, shown[i].gql, answer,
+                                base_arena_printf(arena, "%.1f ms", ms),
+                                base_arena_printf(arena, "%.3f", ms) };
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, s->db.json, "queries");
     return BASE_STATUS_OK;
 }
 
@@ -205,7 +211,8 @@ static CH_WAITS struct base_status run(struct sample *s, struct base_bytes text)
     BASE_TRY(cli_db_aggregate(&s->db, "SELECT COUNT(*) FROM City", &numbers));
     int64_t there = numbers->n_properties ? numbers->properties[0]->value->integer_value : 0;
     if (there >= (int64_t)s->count)
-        printf("%" PRId64 " cities are there already\n", there);
+        fprintf(cli_remarks(s->db.cli), "%" PRId64 " %s there already\n", there,
+                there == 1 ? "city is" : "cities are");
     else
         BASE_TRY(store(s));
     return show(s);
@@ -227,7 +234,7 @@ static CH_WAITS int sample_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_sample_commands[] = {
     { "sample", "FILE", "Store the sample cities, and time some queries",
-      "sample samples/cities.tsv", sample_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON_IGNORED),
+      "sample samples/cities.tsv", sample_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON),
       cli_db_flags },
     { 0 },
 };

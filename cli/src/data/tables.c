@@ -51,23 +51,18 @@ static const char *row_text(struct cli *cli, ProtobufCBinaryData row, const char
     return row.len ? base_bytes_show(&cli->arena, ch_bytes_of(row), ROW_SHOWN) : none;
 }
 
-static const char *count_text(struct cli *cli, size_t count)
-{
-    return base_arena_printf(&cli->arena, "%zu", count);
-}
-
 static const char *size_text(struct cli *cli, double bytes)
 {
     return bytes > 0 ? cli_bytes_text(&cli->arena, bytes) : "0";
 }
 
-/* "2@17" is an incarnation of tabletserver/2. */
+/* "2@17" is an incarnation of tabletserver/2. NULL: there is no server. */
 static const char *task_text(struct cli *cli, ProtobufCBinaryData server)
 {
     const char *name = cli_str(cli, server);
     return *name
                ? base_arena_printf(&cli->arena, "tabletserver/%.*s", (int)strcspn(name, "@"), name)
-               : "-";
+               : NULL;
 }
 
 /* Makes `table` the order's table if `name` is its ID or its whole name. */
@@ -107,15 +102,21 @@ static CH_WAITS struct base_status table_find(struct order *order, const char *n
 
 static void table_add(struct cli *cli, struct cli_table *out, const CONSOLE_PB(Table) * table)
 {
+    json_t *families = json_array();
     double bytes = 0;
+    for (size_t i = 0; i < table->n_families; i++)
+        json_array_append_new(families, cli_json_text(cli_str(cli, table->families[i])));
     for (size_t i = 0; i < table->n_tablets; i++)
         bytes += table->tablets[i]->file_bytes + table->tablets[i]->memory_bytes;
     cli_table_row(out, (const char *[]){
-                           cli_str(cli, table->name), count_text(cli, table->n_families),
-                           count_text(cli, table->tablet_count),
+                           cli_str(cli, table->name), cli_decimal(&cli->arena, table->n_families),
+                           cli_json_keep(&cli->arena, families),
+                           cli_decimal(&cli->arena, table->tablet_count),
                            base_arena_printf(&cli->arena, "%s%s",
                                              table->n_tablets < table->tablet_count ? "over " : "",
-                                             size_text(cli, bytes)) });
+                                             size_text(cli, bytes)),
+                           cli_decimal(&cli->arena, (uint64_t)bytes),
+                           cli_yes_no(table->n_tablets < table->tablet_count) });
 }
 
 static CH_WAITS struct base_status list(const struct order *order)
@@ -123,16 +124,23 @@ static CH_WAITS struct base_status list(const struct order *order)
     struct cli *cli = order->cli;
     CONSOLE_PB(ListTablesRequest) request = STRATA__CONSOLE__V1__LIST_TABLES_REQUEST__INIT;
     CONSOLE_PB(ListTablesReply) * page;
-    struct cli_table out;
-    cli_table_init(&out, &cli->arena, 4,
-                   (const char *[]){ "TABLE", "FAMILIES", "TABLETS", "SIZE" });
+    static const struct cli_table_column columns[] = { { "TABLE", "table" },
+                                                       { "FAMILIES" },
+                                                       { NULL, "families", CLI_JSON_AS_JSON },
+                                                       { "TABLETS", "tablets", CLI_JSON_AS_NUMBER },
+                                                       { "SIZE" },
+                                                       { NULL, "bytes", CLI_JSON_AS_NUMBER },
+                                                       { NULL, "bytesArePartial",
+                                                         CLI_JSON_AS_BOOLEAN },
+                                                       { 0 } };
+    struct cli_table out = cli_table_of(&cli->arena, columns);
     do {
         BASE_TRY(console_list_tables(cli_observed(cli), &request, &cli->arena, &page));
         for (size_t i = 0; i < page->n_tables; i++)
             table_add(cli, &out, page->tables[i]);
         request.page_token = page->next_page_token;
     } while (request.page_token.len);
-    cli_table_print(&out, stdout);
+    cli_table_show(&out, cli->json, "tables");
     return BASE_STATUS_OK;
 }
 
@@ -141,11 +149,17 @@ static CH_WAITS struct base_status tablets(const struct order *order)
     struct cli *cli = order->cli;
     TAB_PB(ListTabletsRequest) request = STRATA__TABLET__V1__LIST_TABLETS_REQUEST__INIT;
     TAB_PB(ListTabletsReply) * all;
-    struct cli_table out;
+    static const struct cli_table_column columns[] = { { "TABLET", "tablet" },
+                                                       { "SERVER", "server" },
+                                                       { "FILES", "files", CLI_JSON_AS_NUMBER },
+                                                       { "IN FILES" },
+                                                       { NULL, "fileBytes", CLI_JSON_AS_NUMBER },
+                                                       { "FROM ROW" },
+                                                       { NULL, "startRow" },
+                                                       { 0 } };
+    struct cli_table out = cli_table_of(&cli->arena, columns);
     request.table = order->table;
     BASE_TRY(ask(order, MASTER(LIST_TABLETS), &request, &all));
-    cli_table_init(&out, &cli->arena, 5,
-                   (const char *[]){ "TABLET", "SERVER", "FILES", "IN FILES", "FROM ROW" });
     for (size_t i = 0; i < all->n_tablets; i++) {
         const TAB_PB(TabletMeta) *tablet = all->tablets[i];
         uint64_t bytes = 0;
@@ -154,10 +168,11 @@ static CH_WAITS struct base_status tablets(const struct order *order)
         cli_table_row(&out,
                       (const char *[]){
                           base_arena_printf(&cli->arena, "%llx", (unsigned long long)tablet->id),
-                          task_text(cli, tablet->server), count_text(cli, tablet->n_files),
-                          size_text(cli, (double)bytes), row_text(cli, tablet->start, "''") });
+                          task_text(cli, tablet->server), cli_decimal(&cli->arena, tablet->n_files),
+                          size_text(cli, (double)bytes), cli_decimal(&cli->arena, bytes),
+                          row_text(cli, tablet->start, "''"), row_text(cli, tablet->start, "") });
     }
-    cli_table_print(&out, stdout);
+    cli_table_show(&out, cli->json, "tablets");
     return BASE_STATUS_OK;
 }
 
@@ -194,7 +209,7 @@ static CH_WAITS struct base_status move(const struct order *order)
     request.row = row_parse(order->cli, order->words[0]);
     request.server = ch_data_str(strncmp(task, "tabletserver/", 13) == 0 ? task + 13 : task);
     BASE_TRY(ask(order, MASTER(MOVE_TABLET), &request, &done));
-    printf("%s serves the tablet\n", task_text(order->cli, done->server));
+    printf("%s serves the tablet\n", task_text(order->cli, done->server) ?: "-");
     return BASE_STATUS_OK;
 }
 
@@ -339,7 +354,7 @@ static CH_WAITS int deleted_run(struct cli *cli, const struct cli_args *args)
         const TAB_PB(DeletedTable) *copy = all->copies[i];
         cli_table_row(&out,
                       (const char *[]){
-                          cli_str(cli, copy->table), count_text(cli, copy->copy),
+                          cli_str(cli, copy->table), cli_decimal(&cli->arena, copy->copy),
                           cli_time_text(cli, (uint64_t)copy->delete_time->seconds * 1000000),
                           cli_time_text(cli, (uint64_t)copy->expire_time->seconds * 1000000),
                           copy->has_rows ? size_text(cli, (double)copy->size_bytes) : "empty" });
@@ -389,8 +404,8 @@ static CH_WAITS struct base_status undelete(struct cli *cli, const struct cli_ar
                  : status);
     BASE_TRY(base_status_wrap(operation_wait(cli, begun->operation),
                               "the restore has begun, but waiting for its end failed"));
-    printf("restored copy %s as %s, with deletion protection\n", count_text(cli, begun->copy),
-           cli_str(cli, begun->table));
+    printf("restored copy %s as %s, with deletion protection\n",
+           cli_decimal(&cli->arena, begun->copy), cli_str(cli, begun->table));
     return BASE_STATUS_OK;
 }
 
@@ -426,9 +441,10 @@ static CH_WAITS int discard_run(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_table_commands[] = {
     { "table", NULL, "Show Bigtable tables, and manage their tablets",
       .details = "TABLE is a table's ID, its full name, or METADATA. In ROW, \\xNN is one byte." },
-    { "table list", NULL, "List the tables", "table list", list_run, TRAITS },
+    { "table list", NULL, "List the tables", "table list", list_run, TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "table tablets", "TABLE", "List a table's tablets and their servers", "table tablets events",
-      tablets_run, TRAITS },
+      tablets_run, TRAITS, CLI_FLAGS(CLI_FLAG_JSON) },
     { "table split", "TABLE ROW", "Begin a new tablet at a row", "table split events user500",
       split_run, TRAITS },
     { "table merge", "TABLE ROW", "Merge the tablet of a row with the next one",

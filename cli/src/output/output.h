@@ -1,7 +1,8 @@
-/* output.h: what the command shows to people: tables, questions and progress. */
+/* output.h: what the command shows: tables, JSON, questions and progress. */
 #ifndef CLI_OUTPUT_H
 #define CLI_OUTPUT_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
 
@@ -25,18 +26,57 @@ bool cli_agreed(bool yes, const char *fmt, ...) BASE_PRINTF(2, 3);
 
 /* ---- table.c ---- */
 
+/* How a column's cells appear in JSON. A cell that is NULL is null there, and "-" in the table. */
+enum cli_json_as {
+    CLI_JSON_AS_TEXT,
+    CLI_JSON_AS_NUMBER,  /* the cell is a decimal number without a unit */
+    CLI_JSON_AS_BOOLEAN, /* the cell is from cli_yes_no */
+    CLI_JSON_AS_JSON     /* the cell is from cli_json_keep */
+};
+/* A value that people read with a unit, such as "3.2 MiB", has two columns: one has only a head,
+ * and the other only a key. A list of columns ends with one that has neither. */
+struct cli_table_column {
+    const char *head; /* NULL: only JSON has the column */
+    const char *key;  /* in lowerCamelCase; NULL: only the table has the column */
+    enum cli_json_as type;
+};
 struct cli_table {
     struct base_arena *arena;
+    const struct cli_table_column *column; /* lent */
     size_t columns, rows;
-    const char **text; /* rows x columns */
+    const char **text; /* rows x columns; the first row has the heads */
 };
+/* A table that is only for people. */
 void cli_table_init(struct cli_table *table, struct base_arena *arena, size_t columns,
                     const char *const *heads);
+/* A table that can be JSON too. */
+struct cli_table cli_table_of(struct base_arena *arena, const struct cli_table_column *columns);
+/* Copies a cell for each column. */
 void cli_table_row(struct cli_table *table, const char *const *cells);
 void cli_table_print(const struct cli_table *table, FILE *out);
+/* A new array with an object for each row. */
+json_t *cli_table_json(const struct cli_table *table);
+/* Prints the table on stdout, or with `json` an object whose member `key` has the rows. */
+void cli_table_show(const struct cli_table *table, bool json, const char *key);
 
+/* ---- json.c ---- */
+
+/* A new string, or null for NULL. A text that is not UTF-8 is escaped as in a table. */
+json_t *cli_json_text(const char *text);
+/* Both take over `value`. One prints it on stdout, and the other returns its text. */
+void cli_json_show(json_t *value);
+const char *cli_json_keep(struct base_arena *arena, json_t *value);
+
+/* ---- words.c ---- */
+
+const char *cli_yes_no(bool value);
+const char *cli_decimal(struct base_arena *arena, uint64_t number);
 /* "512 B", "1.5 MiB". */
 const char *cli_bytes_text(struct base_arena *arena, double bytes);
+/* `plural`, or for a count of 1 its singular. Its last word must end in a regular -s or -ies. */
+const char *cli_noun(struct base_arena *arena, uint64_t count, const char *plural);
+/* "2 entities", "1 entity". */
+const char *cli_counted(struct base_arena *arena, uint64_t count, const char *plural);
 
 /* ---- csv_text.c ---- */
 

@@ -23,6 +23,11 @@ static CH_WAITS int env_show(struct cli *cli, const struct cli_args *args)
     if (!datastore && !bigtable)
         return cli_fail(cli,
                         base_status_make(BASE_FAILED_PRECONDITION, "the emulator is not ready"));
+    if (cli->json) {
+        cli_json_show(cli_variables_json(&cli->arena, datastore, bigtable, cli_project(NULL),
+                                         cli->given_dir));
+        return CLI_OK;
+    }
     struct base_bytes text =
         cli_variables_text(&cli->arena, datastore, bigtable, cli_project(NULL), cli->given_dir);
 
@@ -32,6 +37,7 @@ static CH_WAITS int env_show(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_env_commands[] = {
     { "env", NULL, "Print the environment variables that point clients at the cluster",
-      "env > cluster.env", env_show, CLI_CLUSTER, .details = "In a shell: eval \"$(strata env)\"" },
+      "env > cluster.env", env_show, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON),
+      .details = "In a shell: eval \"$(strata env)\"" },
     { 0 },
 };

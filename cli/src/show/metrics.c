@@ -160,6 +160,11 @@ static CH_WAITS int prometheus_show(struct cli *cli, const struct cli_args *args
 
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (cli->json) {
+        cli_json_show(json_pack("{si so}", "historySeconds", CLU_HISTORY_S, "url",
+                                cli_json_text(url.len ? base_bytes_cstr(&cli->arena, url) : NULL)));
+        return CLI_OK;
+    }
     printf("the cluster keeps the metrics of the last %d hours; ", CLU_HISTORY_S / 3600);
     if (url.len)
         printf("older ones come from %.*s\n", BASE_FMT(url));
@@ -203,7 +208,7 @@ const struct cli_command cli_metric_commands[] = {
           CLI_FLAG_JSON),
       .old_name = "figures" },
     { "prometheus", NULL, "Show or set the Prometheus server that has older metrics", "prometheus",
-      prometheus_show, CLI_CLUSTER },
+      prometheus_show, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "prometheus set", "URL", "Read older metrics from this Prometheus server",
       "prometheus set http://10.0.0.9:9090", prometheus_set, CLI_CLUSTER },
     { "prometheus unset", NULL, "Stop reading from Prometheus", "prometheus unset",

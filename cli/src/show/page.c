@@ -118,13 +118,24 @@ static const char *setting_name(struct cli *cli, const char *key)
 
 static CH_WAITS int setting_list(struct cli *cli, const struct cli_args *args)
 {
+    static const struct cli_table_column columns[] = { { NULL, "key" }, { NULL, "value" }, { 0 } };
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     CLI_NAMES_PB(ListReply) * reply;
     struct base_status status = cli_names_list(cli, setting_name(cli, NULL), &reply);
 
-    for (size_t i = 0; !base_failed(status) && i < reply->n_nodes; i++)
-        printf("%s %s\n", strrchr(cli_str(cli, reply->nodes[i]->path), '/') + 1,
-               cli_str(cli, reply->nodes[i]->value));
-    return cli_exit(cli, status);
+    if (base_failed(status))
+        return cli_fail(cli, status);
+    for (size_t i = 0; i < reply->n_nodes; i++) {
+        const char *cells[] = { strrchr(cli_str(cli, reply->nodes[i]->path), '/') + 1,
+                                cli_str(cli, reply->nodes[i]->value) };
+
+        cli_table_row(&table, cells);
+        if (!cli->json)
+            printf("%s %s\n", cells[0], cells[1]);
+    }
+    if (cli->json)
+        cli_table_show(&table, true, "settings");
+    return CLI_OK;
 }
 
 static CH_WAITS int setting_set(struct cli *cli, const struct cli_args *args)
@@ -144,9 +155,9 @@ static CH_WAITS int setting_delete(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_setting_commands[] = {
     { "setting", NULL, "List or change the live settings of all tasks", "setting", setting_list,
-      CLI_CLUSTER },
+      CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "setting list", NULL, "List the settings that were changed", "setting list", setting_list,
-      CLI_CLUSTER },
+      CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "setting set", "KEY VALUE", "Change a setting; it survives restarts",
       "setting set log-level debug", setting_set, CLI_CLUSTER },
     { "setting delete", "KEY", "Return a setting to its default", "setting delete log-level",

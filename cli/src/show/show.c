@@ -5,6 +5,8 @@
 #include "show.h"
 #include "upgrade/upgrade.h"
 
+enum { VALUE_SHOWN = 60 };
+
 static const char *const states[] = { "pending", "assigned", "starting", "running",
                                       "backoff", "ended",    "lost",     "away" };
 
@@ -61,48 +63,78 @@ static void machines_print(struct cli *cli, const CLI_PB(ListMachinesReply) * re
     cli_table_print(&table, stdout);
 }
 
-static CH_WAITS void tasks_print(struct cli *cli, const CLI_PB(ListTasksReply) * reply,
-                                 bool processes)
+static const char *task_name(struct cli *cli, const CLI_PB(Task) * task)
+{
+    return base_arena_printf(&cli->arena, "%s/%" PRIu32, cli_str(cli, task->job), task->index);
+}
+
+static const char *task_machine(struct cli *cli, const CLI_PB(Task) * task)
+{
+    return task->machine.len ? cli_str(cli, task->machine) : NULL;
+}
+
+static void tasks_print(struct cli *cli, const CLI_PB(ListTasksReply) * reply)
 {
     static const char *const heads[] = { "TASK",     "MACHINE", "STATE", "FOR",      "RESTARTS",
                                          "ENDPOINT", "ADMIN",   "FRONT", "LAST EXIT" };
-    static const char *const process_heads[] = { "TASK",      "MACHINE", "PID",      "STATE",
-                                                 "CPU",       "MEMORY",  "RESTARTS", "VERSION",
-                                                 "LAST EXIT", "WHY" };
-    const char **versions = processes ? cli_task_versions(cli, reply) : NULL;
     struct cli_table table;
 
-    cli_table_init(&table, &cli->arena, processes ? 10 : 9, processes ? process_heads : heads);
+    cli_table_init(&table, &cli->arena, 9, heads);
     for (size_t i = 0; i < reply->n_tasks; i++) {
         const CLI_PB(Task) *task = reply->tasks[i];
-        const char *name =
-            base_arena_printf(&cli->arena, "%s/%" PRIu32, cli_str(cli, task->job), task->index);
-        const char *restarts = base_arena_printf(&cli->arena, "%" PRIu32, task->restarts);
-        const char *machine = task->machine.len ? cli_str(cli, task->machine) : "-";
-        const char *cells[] = { name,
-                                machine,
+        const char *cells[] = { task_name(cli, task),
+                                task_machine(cli, task),
                                 task_state(task),
                                 since(cli, task->since_us),
-                                restarts,
+                                cli_decimal(&cli->arena, task->restarts),
                                 cli_str(cli, task->endpoint),
                                 cli_str(cli, task->admin),
                                 cli_str(cli, task->front),
                                 cli_str(cli, task->last_exit) };
-        const char *process_cells[] = { name,
-                                        machine,
-                                        base_arena_printf(&cli->arena, "%" PRId64, task->pid),
-                                        task_state(task),
-                                        base_arena_printf(&cli->arena, "%" PRIu64 "m",
-                                                          task->cpu_millis_used),
-                                        mib(cli, task->memory_bytes_used),
-                                        restarts,
-                                        versions ? versions[i] : "",
-                                        cli_str(cli, task->last_exit),
-                                        cli_str(cli, task->reason) };
 
-        cli_table_row(&table, processes ? process_cells : cells);
+        cli_table_row(&table, cells);
     }
     cli_table_print(&table, stdout);
+}
+
+struct cli_table cli_processes_table(struct cli *cli, const CLI_PB(ListTasksReply) * reply)
+{
+    static const struct cli_table_column columns[] = { { "TASK", "task" },
+                                                       { "MACHINE", "machine" },
+                                                       { "PID", "pid", CLI_JSON_AS_NUMBER },
+                                                       { "STATE", "state" },
+                                                       { "CPU" },
+                                                       { NULL, "cpuMillis", CLI_JSON_AS_NUMBER },
+                                                       { "MEMORY" },
+                                                       { NULL, "memoryBytes", CLI_JSON_AS_NUMBER },
+                                                       { "RESTARTS", "restarts",
+                                                         CLI_JSON_AS_NUMBER },
+                                                       { "VERSION", "version" },
+                                                       { "LAST EXIT", "lastExit" },
+                                                       { "WHY", "reason" },
+                                                       { 0 } };
+    const char **versions = cli_task_versions(cli, reply);
+    struct base_arena *arena = &cli->arena;
+    struct cli_table table = cli_table_of(arena, columns);
+
+    for (size_t i = 0; i < reply->n_tasks; i++) {
+        const CLI_PB(Task) *task = reply->tasks[i];
+        const char *cells[] = { task_name(cli, task),
+                                task_machine(cli, task),
+                                cli_decimal(arena, (uint64_t)task->pid),
+                                task_state(task),
+                                base_arena_printf(arena, "%" PRIu64 "m", task->cpu_millis_used),
+                                cli_decimal(arena, task->cpu_millis_used),
+                                mib(cli, task->memory_bytes_used),
+                                cli_decimal(arena, task->memory_bytes_used),
+                                cli_decimal(arena, task->restarts),
+                                versions ? versions[i] : "",
+                                cli_str(cli, task->last_exit),
+                                cli_str(cli, task->reason) };
+
+        cli_table_row(&table, cells);
+    }
+    return table;
 }
 
 void cli_cell_print(struct cli *cli)
@@ -137,7 +169,7 @@ void cli_cell_print(struct cli *cli)
     printf("\n");
     machines_print(cli, machines);
     printf("\n");
-    tasks_print(cli, tasks, false);
+    tasks_print(cli, tasks);
 }
 
 static CH_WAITS int ps_show(struct cli *cli, const struct cli_args *args)
@@ -156,8 +188,26 @@ static CH_WAITS int ps_show(struct cli *cli, const struct cli_args *args)
     if (*job && reply->n_tasks == 0)
         fprintf(stderr, "strata: no task belongs to a job %s; strata job list shows the jobs\n",
                 job);
-    tasks_print(cli, reply, true);
+    struct cli_table table = cli_processes_table(cli, reply);
+
+    cli_table_show(&table, cli->json, "tasks");
     return CLI_OK;
+}
+
+static json_t *why_json(struct cli *cli, const CLI_PB(WhyReply) * reply)
+{
+    const CLI_PB(Task) *task = reply->task;
+    json_t *machines = json_array();
+
+    for (size_t i = 0; i < reply->n_machines; i++)
+        json_array_append_new(machines, cli_json_text(cli_str(cli, reply->machines[i])));
+    return json_pack("{ss ss ss? ss? sb ss ss ss ss sI so}", "task", task_name(cli, task), "state",
+                     task_state(task), "machine", task_machine(cli, task), "since",
+                     task->since_us > 0 ? cli_time_text(cli, (uint64_t)task->since_us) : NULL,
+                     "pinned", task->pinned, "reason", cli_str(cli, task->reason), "scale",
+                     cli_str(cli, reply->scale), "disk", cli_str(cli, task->disk), "lastExit",
+                     cli_str(cli, task->last_exit), "restarts", (json_int_t)task->restarts,
+                     "machines", machines);
 }
 
 static CH_WAITS int why_show(struct cli *cli, const struct cli_args *args)
@@ -174,6 +224,10 @@ static CH_WAITS int why_show(struct cli *cli, const struct cli_args *args)
     status = cli_cell_call(cli, STRATA__CLUSTERMGR__V1__CELL__WHY, &request, CLI_CALL_MS, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (cli->json) {
+        cli_json_show(why_json(cli, reply));
+        return CLI_OK;
+    }
     printf("%s/%" PRIu32 ": %s%s%s for %s%s\n", job, request.index, task_state(reply->task),
            reply->task->machine.len ? " on " : "", cli_str(cli, reply->task->machine),
            since(cli, reply->task->since_us), reply->task->pinned ? ", pinned" : "");
@@ -191,78 +245,98 @@ static CH_WAITS int why_show(struct cli *cli, const struct cli_args *args)
     return CLI_OK;
 }
 
-/* Client libraries differ in where they take the project from. */
-static const char *value_text(struct cli *cli, const CLI_NAMES_PB(Node) * node)
+/* A value may have any bytes. They are escaped, and cut after `most` of them. */
+static const char *value_text(struct cli *cli, const CLI_NAMES_PB(Node) * node, size_t most)
 {
     if (strstr(cli_str(cli, node->path), "/settings/secrets/"))
         return "(secret)";
-    return base_bytes_show(&cli->arena, ch_bytes_of(node->value), 60);
+    return base_bytes_show(&cli->arena, ch_bytes_of(node->value), most);
 }
 
 static CH_WAITS int names_show(struct cli *cli, const struct cli_args *args)
 {
-    static const char *const heads[] = { "NAME", "VALUE", "VERSION", "" };
+    static const struct cli_table_column columns[] = { { "NAME", "name" },
+                                                       { "VALUE" },
+                                                       { NULL, "value" },
+                                                       { "VERSION", "version", CLI_JSON_AS_NUMBER },
+                                                       { "" },
+                                                       { NULL, "ephemeral", CLI_JSON_AS_BOOLEAN },
+                                                       { NULL, "ready", CLI_JSON_AS_BOOLEAN },
+                                                       { NULL, "locked", CLI_JSON_AS_BOOLEAN },
+                                                       { 0 } };
     CLI_NAMES_PB(ListReply) *reply = NULL;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     struct base_status status;
 
     status = cli_names_list(cli, args->count > 0 ? args->words[0] : "/", &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
-    cli_table_init(&table, &cli->arena, 4, heads);
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const CLI_NAMES_PB(Node) *node = reply->nodes[i];
         const char *note = node->unhealthy ? "not ready" : node->session ? "ephemeral" : "";
-        const char *cells[] = { cli_str(cli, node->path), value_text(cli, node),
+        const char *cells[] = { cli_str(cli, node->path),
+                                value_text(cli, node, VALUE_SHOWN),
+                                value_text(cli, node, node->value.len),
                                 base_arena_printf(&cli->arena, "%" PRIu64, node->version),
                                 node->lock_session ? base_arena_printf(&cli->arena, "%s%slocked",
                                                                        note, *note ? ", " : "")
-                                                   : note };
+                                                   : note,
+                                cli_yes_no(node->session),
+                                cli_yes_no(!node->unhealthy),
+                                cli_yes_no(node->lock_session) };
 
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "names");
     return CLI_OK;
 }
 
 static CH_WAITS int locks_show(struct cli *cli, const struct cli_args *args)
 {
-    static const char *const heads[] = { "LOCK", "EPOCH", "HELD BY SESSION", "VALUE" };
+    static const struct cli_table_column columns[] = { { "LOCK", "lock" },
+                                                       { "EPOCH", "epoch", CLI_JSON_AS_NUMBER },
+                                                       { "HELD BY SESSION" },
+                                                       { NULL, "session" },
+                                                       { "VALUE" },
+                                                       { NULL, "value" },
+                                                       { 0 } };
     CLI_NAMES_PB(ListReply) *reply = NULL;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     struct base_status status;
 
     status = cli_names_list(cli, "/", &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
-    cli_table_init(&table, &cli->arena, 4, heads);
     for (size_t i = 0; i < reply->n_nodes; i++) {
         const CLI_NAMES_PB(Node) *node = reply->nodes[i];
+        const char *session =
+            node->lock_session ? cli_decimal(&cli->arena, node->lock_session) : NULL;
         const char *cells[] = { cli_str(cli, node->path),
-                                base_arena_printf(&cli->arena, "%" PRIu64, node->lock_epoch),
-                                node->lock_session
-                                    ? base_arena_printf(&cli->arena, "%" PRIu64, node->lock_session)
-                                    : "free",
-                                value_text(cli, node) };
+                                cli_decimal(&cli->arena, node->lock_epoch),
+                                session ?: "free",
+                                session,
+                                value_text(cli, node, VALUE_SHOWN),
+                                value_text(cli, node, node->value.len) };
 
         if (node->lock_epoch > 0)
             cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "locks");
     return CLI_OK;
 }
 
 const struct cli_command cli_task_commands[] = {
     { "ps", "[JOB[/INDEX]]", "Show tasks with their processes", "ps tabletserver", ps_show,
-      CLI_CLUSTER | CLI_RUNNING | CLI_TIMED },
+      CLI_CLUSTER | CLI_RUNNING | CLI_TIMED, CLI_FLAGS(CLI_FLAG_JSON) },
     { "why", "JOB[/INDEX]", "Say why a task runs where it does, or why it waits", "why txserver/2",
-      why_show, CLI_CLUSTER | CLI_RUNNING },
+      why_show, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_JSON) },
     { 0 },
 };
 
 const struct cli_command cli_name_commands[] = {
     { "names", "[PREFIX]", "List the entries of the name service", "names /local/settings",
-      names_show, CLI_CLUSTER },
-    { "locks", NULL, "List the locks of the name service", "locks", locks_show, CLI_CLUSTER },
+      names_show, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
+    { "locks", NULL, "List the locks of the name service", "locks", locks_show, CLI_CLUSTER,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { 0 },
 };

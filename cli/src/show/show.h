@@ -6,6 +6,9 @@
 
 /* Prints the cell's version, machines and tasks (show.c). */
 void cli_cell_print(struct cli *cli) CH_WAITS;
+/* The table of `strata ps` (show.c). */
+struct cli_table cli_processes_table(struct cli *cli,
+                                     const CLI_PB(ListTasksReply) * reply) CH_WAITS;
 
 // clang-format off
 #define CLI_FLAG_LAST(usual) \

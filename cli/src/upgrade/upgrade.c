@@ -98,6 +98,8 @@ static void process_put(struct cli *cli, struct cli_table *table, const char *na
         cli_str(cli, unit->machine->name),
         says ? cli_str(cli, says->version) : unit->version,
         says ? base_arena_printf(&cli->arena, "%u of %u", says->cell_level, says->level) : "-",
+        says ? cli_decimal(&cli->arena, says->cell_level) : NULL,
+        says ? cli_decimal(&cli->arena, says->level) : NULL,
         unit->ill ? unit->ill : "",
     };
 
@@ -116,16 +118,22 @@ static void init_put(struct cli *cli, struct cli_table *table, const struct cli_
                                          : "has",
                                  cli_str(cli, agent->installed[i]));
     cli_table_row(table, (const char *[]){ "init", cli_str(cli, unit->machine->name),
-                                           cli_str(cli, agent->init), "-", note });
+                                           cli_str(cli, agent->init), "-", NULL, NULL, note });
 }
 
 static void processes_print(struct cli_upgrade *upgrade)
 {
-    static const char *const heads[] = { "PROCESS", "MACHINE", "VERSION", "LEVEL", "" };
+    static const struct cli_table_column columns[] = { { "PROCESS", "process" },
+                                                       { "MACHINE", "machine" },
+                                                       { "VERSION", "version" },
+                                                       { "LEVEL" },
+                                                       { NULL, "level", CLI_JSON_AS_NUMBER },
+                                                       { NULL, "highestLevel", CLI_JSON_AS_NUMBER },
+                                                       { "", "note" },
+                                                       { 0 } };
     struct cli *cli = upgrade->cli;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
 
-    cli_table_init(&table, &cli->arena, 5, heads);
     for (size_t i = 0; i < upgrade->survey.count; i++) {
         const struct cli_unit *unit = &upgrade->survey.units[i];
 
@@ -135,7 +143,13 @@ static void processes_print(struct cli_upgrade *upgrade)
         if (unit->master)
             process_put(cli, &table, "clustermaster", unit, unit->master);
     }
-    cli_table_print(&table, stdout);
+    if (cli->json)
+        cli_json_show(json_pack("{so sI sb so}", "version", cli_json_text(version_wanted(upgrade)),
+                                "level", (json_int_t)upgrade->record.level, "unfinished",
+                                *upgrade->record.next != '\0', "processes",
+                                cli_table_json(&table)));
+    else
+        cli_table_print(&table, stdout);
 }
 
 /* ---- changing ---- */
@@ -236,7 +250,7 @@ static struct cli_upgrade roll_begin(struct cli *cli, const struct cli_args *arg
 
 static int upgrade_end(struct cli_upgrade *upgrade, struct base_status status)
 {
-    if (!base_failed(status))
+    if (!base_failed(status) && !upgrade->cli->json)
         summary_print(upgrade);
     cli_survey_free(&upgrade->survey);
     return cli_exit(upgrade->cli, status);
@@ -298,7 +312,7 @@ const struct cli_command cli_upgrade_commands[] = {
           "PACKAGE is the Debian package strata-VERSION, or a directory of binaries. A failed "
           "upgrade is rolled back. An interrupted one continues when you run it again." },
     { "upgrade status", NULL, "Show the version and feature level of each process",
-      "upgrade status", upgrade_status, CLI_CLUSTER },
+      "upgrade status", upgrade_status, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "upgrade rollback", NULL, "Return to the version before an unfinished upgrade",
       "upgrade rollback", upgrade_rollback, CLI_CLUSTER, roll_flags, .old_name = "back" },
     { "upgrade finish", NULL, "Keep the new version and raise the feature level", "upgrade finish",

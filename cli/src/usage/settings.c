@@ -184,11 +184,12 @@ static CH_WAITS int quota_list(struct cli *cli, const struct cli_args *args)
 #define QUOTA_TRAITS (CLI_ALL_ZONES | CLI_TIMED)
 
 const struct cli_command cli_quota_commands[] = {
-    { "prices", NULL, "Print the price list", "prices", prices_show, CLI_ALL_ZONES },
+    { "prices", NULL, "Print the price list", "prices", prices_show, CLI_ALL_ZONES,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "prices load", "FILE", "Replace the price list", "prices load prices.json", prices_load,
       CLI_ALL_ZONES | CLI_DASH_WORDS },
     { "quota", NULL, "Show or change the quotas of projects", "quota", quota_list, QUOTA_TRAITS,
-      CLI_FLAGS({ "--json", CLI_SWITCH }) },
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "quota list", NULL, "List the quotas and their use", "quota list", quota_list, QUOTA_TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON) },
     { "quota set", "PROJECT", "Limit what a project may use", "quota set shop --stored-bytes 10GiB",

@@ -73,8 +73,8 @@ void cli_copies_print(struct cli *cli)
 
     for (size_t i = 0; i < zones.count; i++)
         if (zones.at[i].copying)
-            printf("zone %s is still copying: %s\n", zones.at[i].name,
-                   console_zone_progress(&zones, &zones.at[i], &cli->arena));
+            fprintf(cli_remarks(cli), "zone %s is still copying: %s\n", zones.at[i].name,
+                    console_zone_progress(&zones, &zones.at[i], &cli->arena));
 }
 
 bool cli_copies_lack(struct cli *cli, const char *zone)

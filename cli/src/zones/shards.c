@@ -190,26 +190,29 @@ static const char *task_name(struct cli *cli, const char *target)
                                                                                  : slash + 1;
 }
 
+/* The members but the leader, as text. Each is appended to the array `list` too. */
 static const char *others_text(struct cli *cli, const struct cli_group *shard,
-                               const struct cli_member *leader)
+                               const struct cli_member *leader, json_t *list)
 {
     const char *all = "";
 
     for (size_t i = 0; i < shard->told->n_members; i++) {
         const CON_PB(GetGroupReply__MemberState) *state = shard->told->members[i];
         const char *target = cli_str(cli, state->member->target), *text;
+        const char *role = state->member->witness ? "witness"
+                           : state->member->voter ? "voter"
+                                                  : "learner";
+        uint64_t behind = shard->told->last > state->match ? shard->told->last - state->match : 0;
 
         if (leader && strcmp(target, leader->target) == 0)
             continue;
-        text = base_arena_printf(&cli->arena, "%s (%s", task_name(cli, target),
-                                 state->member->witness ? "witness"
-                                 : state->member->voter ? "voter"
-                                                        : "learner");
+        text = base_arena_printf(&cli->arena, "%s (%s", task_name(cli, target), role);
         if (leader)
-            text = base_arena_printf(
-                &cli->arena, "%s, %" PRIu64 " behind", text,
-                shard->told->last > state->match ? shard->told->last - state->match : 0);
+            text = base_arena_printf(&cli->arena, "%s, %" PRIu64 " behind", text, behind);
         all = base_arena_printf(&cli->arena, "%s%s%s)", all, *all ? ", " : "", text);
+        json_array_append_new(
+            list, json_pack("{ss ss so}", "task", task_name(cli, target), "role", role, "behind",
+                            leader ? json_integer((json_int_t)behind) : json_null()));
     }
     return *all ? all : "-";
 }
@@ -236,16 +239,27 @@ static void load_add(struct load *loads, size_t count, const struct cli_txserver
 
 static const char *rate_text(struct cli *cli, uint64_t rate, bool known)
 {
-    return rate || known ? base_arena_printf(&cli->arena, "%" PRIu64, rate) : "-";
+    return rate || known ? cli_decimal(&cli->arena, rate) : NULL;
 }
 
 /* Scripts count the columns, so a new one goes last. */
 static CH_WAITS int show(struct cli *cli)
 {
-    static const char *const heads[] = { "SHARD", "LEADER",        "MACHINE",   "TERM",
-                                         "LOG",   "OTHER MEMBERS", "COMMITS/S", "READS/S" };
+    static const struct cli_table_column columns[] = {
+        { "SHARD", "shard" },
+        { "LEADER" },
+        { NULL, "leader" },
+        { "MACHINE", "machine" },
+        { "TERM", "term", CLI_JSON_AS_NUMBER },
+        { "LOG", "lastIndex", CLI_JSON_AS_NUMBER },
+        { "OTHER MEMBERS" },
+        { NULL, "otherMembers", CLI_JSON_AS_JSON },
+        { "COMMITS/S", "commitsPerSecond", CLI_JSON_AS_NUMBER },
+        { "READS/S", "readsPerSecond", CLI_JSON_AS_NUMBER },
+        { 0 }
+    };
     struct cli_group *shards;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     struct cli_txserver *servers;
     size_t server_count = cli_txservers_ask(cli, &servers);
     size_t count = groups_ask(cli, servers, server_count, &shards);
@@ -257,23 +271,27 @@ static CH_WAITS int show(struct cli *cli)
     }
     for (size_t i = 0; i < server_count; i++)
         load_add(loads, count, &servers[i]);
-    cli_table_init(&table, &cli->arena, 8, heads);
     for (size_t i = 0; i < count; i++) {
         const struct cli_member *leader = cli_group_leader(&shards[i]);
+        const char *task = leader ? task_name(cli, leader->target) : NULL;
+        json_t *members = json_array();
+        const char *others = others_text(cli, &shards[i], leader, members);
         const char *cells[] = {
             shards[i].name,
-            leader ? task_name(cli, leader->target) : "none",
-            leader ? leader->machine : "-",
+            task ?: "none",
+            task,
+            leader ? leader->machine : NULL,
             base_arena_printf(&cli->arena, "%" PRIu64, shards[i].told->term),
             base_arena_printf(&cli->arena, "%" PRIu64, shards[i].told->last),
-            others_text(cli, &shards[i], leader),
+            others,
+            cli_json_keep(&cli->arena, members),
             rate_text(cli, loads[i].commits, loads[i].known),
             rate_text(cli, loads[i].reads, loads[i].known),
         };
 
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "shards");
     if (cli_has_zones(cli) || cli_is_fleet(cli) || *cli->cell.zones)
         cli_copies_print(cli);
     return CLI_OK;
@@ -377,7 +395,7 @@ static CH_WAITS int shards_limit(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_shard_commands[] = {
     { "shards", NULL, "Show the shards of the transaction layer and their leaders", "shards",
-      shards_list, CLI_ALL_ZONES },
+      shards_list, CLI_ALL_ZONES, CLI_FLAGS(CLI_FLAG_JSON) },
     { "shards move", "SHARD TASK", "Make another txserver the leader of a shard",
       "shards move shard-0 txserver/1", shards_move, CLI_ALL_ZONES },
     { "shards add", "N", "Add N shards", "shards add 4", shards_add, CLI_CLUSTER,

@@ -227,21 +227,24 @@ void cli_group_add_zones(struct cli *cli, const char *job, struct cli_group *gro
 
 int cli_zones_of_fleet(struct cli *cli)
 {
+    static const struct cli_table_column columns[] = { { "ZONE", "zone" },
+                                                       { "CLUSTERMASTERS", "clustermasters" },
+                                                       { "LEADS SHARDS", "leadsShards",
+                                                         CLI_JSON_AS_NUMBER },
+                                                       { 0 } };
     struct cli_group *shards;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
     struct ch_zone *zones;
     size_t count, shard_count = cli_shards_ask(cli, &shards);
     struct base_status status = zones_read(cli, &zones, &count);
 
     if (base_failed(status))
         return cli_fail(cli, status);
-    cli_table_init(&table, &cli->arena, 3,
-                   (const char *[]){ "ZONE", "CLUSTERMASTERS", "LEADS SHARDS" });
     for (size_t i = 0; i < count; i++)
         cli_table_row(&table,
                       (const char *[]){ zones[i].name, zones[i].masters,
                                         cli_shards_led(cli, shards, shard_count, zones[i].name) });
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "zones");
     cli_copies_print(cli);
     return CLI_OK;
 }

@@ -490,7 +490,7 @@ static CH_WAITS void zone_row(struct system *system, size_t i, struct cli_table 
     for (size_t k = 0; k < CLI_FRONTS; k++)
         doors[k] =
             cell.cell.witness || !cell.cell.fronts[k].port
-                ? "-"
+                ? NULL
                 : base_arena_strdup(&cli->arena, cli_front_address(&cell, &cell.cell.fronts[k]));
 
     const char *cells[] = {
@@ -499,6 +499,8 @@ static CH_WAITS void zone_row(struct system *system, size_t i, struct cli_table 
         on > 0 ? relay_zone_state(&system->relay.zones[i]) : "down",
         on == all ? base_arena_printf(&cli->arena, "%zu", all)
                   : base_arena_printf(&cli->arena, "%zu of %zu", on, all),
+        cli_decimal(&cli->arena, all),
+        cli_decimal(&cli->arena, on),
         doors[0],
         doors[1],
         cli_shards_led(cli, shards, shard_count, system->zones[i].name),
@@ -530,11 +532,20 @@ static CH_WAITS bool system_need(struct cli *cli, struct system *system)
 
 static int zones_list(struct cli *cli, const struct cli_args *args)
 {
-    static const char *const heads[] = { "ZONE",      "KIND",     "STATE",        "MACHINES",
-                                         "DATASTORE", "BIGTABLE", "LEADS SHARDS", "CONSOLE" };
+    static const struct cli_table_column columns[] = { { "ZONE", "zone" },
+                                                       { "KIND", "kind" },
+                                                       { "STATE", "state" },
+                                                       { "MACHINES" },
+                                                       { NULL, "machines", CLI_JSON_AS_NUMBER },
+                                                       { NULL, "machinesOn", CLI_JSON_AS_NUMBER },
+                                                       { "DATASTORE", "datastore" },
+                                                       { "BIGTABLE", "bigtable" },
+                                                       { "LEADS SHARDS", "leadsShards",
+                                                         CLI_JSON_AS_NUMBER },
+                                                       { "CONSOLE", "console" },
+                                                       { 0 } };
     struct system system;
     struct cli_group *shards;
-    struct cli_table table;
     size_t shard_count;
 
     if (cli_is_fleet(cli))
@@ -542,16 +553,19 @@ static int zones_list(struct cli *cli, const struct cli_args *args)
     if (!system_need(cli, &system))
         return CLI_USAGE;
     shard_count = cli_shards_ask(cli, &shards);
-    cli_table_init(&table, &cli->arena, 8, heads);
+    struct cli_table table = cli_table_of(&cli->arena, columns);
+
     for (size_t i = 0; i < system.count; i++)
         zone_row(&system, i, &table, shards, shard_count);
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "zones");
     cli_copies_print(cli);
     if (system.relay.delay_us > 0)
-        printf("from zone to zone: %g ms\n", (double)system.relay.delay_us / 1000);
+        fprintf(cli_remarks(cli), "from zone to zone: %g ms\n",
+                (double)system.relay.delay_us / 1000);
     if (!relay_runs(cli))
-        printf("the relay between them does not run: strata up starts it; see %s/relay.log\n",
-               cli->dir);
+        fprintf(cli_remarks(cli),
+                "the relay between them does not run: strata up starts it; see %s/relay.log\n",
+                cli->dir);
     return CLI_OK;
 }
 
@@ -725,7 +739,7 @@ static CH_WAITS int zone_remove(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_zone_commands[] = {
     { "zones", NULL, "Show the zones and how many shards each one leads", "zones", zones_list,
-      CLI_ALL_ZONES },
+      CLI_ALL_ZONES, CLI_FLAGS(CLI_FLAG_JSON) },
     { "zones connect", "CONTEXT CONTEXT...",
       "Make clusters on several hosts the zones of one system", "zones connect east west north",
       zones_connect, CLI_ALL_ZONES,
