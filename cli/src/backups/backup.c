@@ -23,6 +23,7 @@ struct backing {
     const char *target, *name; /* name: of the backup */
     const char *at, *turn;     /* as they were typed; turn: "on" or "off" */
     const char *mark;          /* in the names: this restore or clone has begun, and is not over */
+    const char *default_project; /* of --database, if the command line names none */
     struct bak_restore options;
     struct bak_progress progress;
     struct cli_progress bar;
@@ -473,6 +474,9 @@ static CH_WAITS struct qry_origin origin_of(struct backing *b, const struct verb
         details = base_arena_printf(b->arena, "%s in %s", b->name, b->target);
     if (verb->run == restore && args->count == 1)
         more = base_arena_printf(b->arena, " %s", cli_shell_word(b->arena, b->name));
+    if (b->default_project) /* another shell may have another default */
+        more = base_arena_printf(b->arena, "%s --project %s", more,
+                                 cli_shell_word(b->arena, b->default_project));
     if (verb->run != create && !b->options.replace)
         more = base_arena_printf(b->arena, "%s --resume", more);
     return cli_origin(b->cli, verb->run == abandon ? NULL : args, details, more);
@@ -511,6 +515,32 @@ static const char *given(const struct cli_args *args, const char *name)
     return NULL;
 }
 
+/* The full name of a database that is in `project` unless `text` names another. A text that is
+ * NULL or malformed is returned as it is, and check_part refuses the latter. */
+static const char *full_name(struct base_arena *arena, const char *text, const char *project)
+{
+    struct cli_database_name name = cli_database_name_parse(text ?: "", arena);
+
+    if (!*name.id || strchr(name.id, '/'))
+        return text;
+    return base_arena_printf(arena, "projects/%s/databases/%s", name.project ?: project, name.id);
+}
+
+/* Returns the exit code. */
+static int names_take(struct backing *b, const struct cli_args *args)
+{
+    struct bak_options *options = &b->options.options;
+
+    if (!options->database) /* else a backup of everything would pass for one of a project */
+        return given(args, "--project") ? cli_usage(args, "--project needs --database") : CLI_OK;
+    const char *named = cli_database_named(args, b->arena).project, *project = cli_project(named);
+
+    b->default_project = named ? NULL : project;
+    options->database = full_name(b->arena, options->database, project);
+    b->options.as = full_name(b->arena, b->options.as, project);
+    return CLI_OK;
+}
+
 static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const struct verb *verb)
 {
     struct backing b = { .cli = cli,
@@ -544,6 +574,8 @@ static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const
     if ((b.options.as || verb->run == abandon) && !options->database && !options->table)
         return cli_usage(args, "%s needs --database or --table",
                          b.options.as ? "--as" : verb->name);
+    if (names_take(&b, args) != CLI_OK)
+        return CLI_USAGE;
     struct base_status status = run(&b, verb, args);
 
     /* A missing database has no history, so --at may be out of its range. */
@@ -612,7 +644,7 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
 // clang-format off
 #define HIDDEN_RATE { "--rate", CLI_TEXT, "SIZE" }
 #define HIDDEN(name) { name, CLI_SWITCH }
-#define DATABASE { "--database", CLI_TEXT, "NAME", "Only this database." }
+#define DATABASE { CLI_FLAG_DATABASE("Only this database") }, CLI_FLAG_PROJECT
 #define TABLE { "--table", CLI_TEXT, "NAME", "Only this table." }
 #define RESUME { "--resume", CLI_SWITCH, NULL, "Continue after an interruption." }
 #define REPLACE { "--replace", CLI_SWITCH, NULL, \
@@ -630,8 +662,9 @@ static const struct cli_flag key_only[] = { CLI_FLAG_KEY,  HIDDEN_RATE,     HIDD
 const struct cli_command cli_backup_commands[] = {
     { "backup", NULL, "Back up and restore data, and recover it to a point in time",
       .details = "TARGET is a directory or s3://BUCKET/PREFIX. TIME is a time such as "
-                 "2026-12-24T18:30:00Z, or an age such as 90m. Databases and tables have their "
-                 "full names: projects/P/databases/D and projects/P/instances/I/tables/T." },
+                 "2026-12-24T18:30:00Z, or an age such as 90m. A table has its full name: "
+                 "projects/P/instances/I/tables/T. If --as gives only the ID of a database, it is "
+                 "in the project of --database." },
     { "backup create", "TARGET", "Back up the running cluster", "backup create /mnt/backups",
       create_run, LIVE | CLI_ANNOUNCED,
       CLI_FLAGS(DATABASE, TABLE, { "--at", CLI_TEXT, "TIME", "Read the database as of this time." },
@@ -650,19 +683,19 @@ const struct cli_command cli_backup_commands[] = {
     { "backup delete", "TARGET BACKUP", "Delete a backup",
       "backup delete /mnt/backups 2026-12-24T02-00-00-000Z-1f3a", delete_run, CLI_TIMED, key_only },
     { "backup history", "[on|off]", "Show or set a database's point-in-time recovery (7 days)",
-      "backup history on --database projects/shop/databases/main", history_run, LIVE,
-      CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The database.", .required = true }, CLI_FLAG_YES,
-                HIDDEN_RATE, HIDDEN("--resume"), CLI_FLAG_JSON) },
+      "backup history on --database shop/main", history_run, LIVE,
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The database"), .required = true }, CLI_FLAG_PROJECT,
+                CLI_FLAG_YES, HIDDEN_RATE, HIDDEN("--resume"), CLI_FLAG_JSON) },
     { "backup clone", NULL, "Copy a database as it was at an earlier time",
-      "backup clone --database projects/p/databases/a --at 90m --as projects/p/databases/b",
-      clone_run, LIVE | CLI_ANNOUNCED,
-      CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The database to read.", .required = true },
+      "backup clone --database shop/orders --at 90m --as old-orders", clone_run,
+      LIVE | CLI_ANNOUNCED,
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The database to read"), .required = true }, CLI_FLAG_PROJECT,
                 { "--at", CLI_TEXT, "TIME", "The point in time.", .required = true },
-                { "--as", CLI_TEXT, "NAME", "The new database.", .required = true }, RESUME,
+                { "--as", CLI_TEXT, "DATABASE", "The new database.", .required = true }, RESUME,
                 REPLACE, SKEW_YES, CLI_FLAG_RATE, CLI_FLAG_JSON) },
     { "backup abandon", NULL, "Give up an unfinished restore or clone, and keep what it wrote",
-      "backup abandon --database projects/p/databases/b", abandon_run, LIVE | CLI_ANNOUNCED,
-      CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The unfinished database." },
+      "backup abandon --database shop/old-orders", abandon_run, LIVE | CLI_ANNOUNCED,
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The unfinished database") }, CLI_FLAG_PROJECT,
                 { "--table", CLI_TEXT, "NAME", "The unfinished table." }, CLI_FLAG_YES, HIDDEN_RATE,
                 HIDDEN("--resume"), CLI_FLAG_JSON) },
     { 0 },

@@ -287,9 +287,9 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
 
 static CH_WAITS int check_run(struct cli *cli, const struct cli_args *args)
 {
-    struct cli_check_options options = { cli_has(args, "--repair"), cli_has(args, "--json"),
-                                         cli_text(args, "--project", NULL),
-                                         cli_text(args, "--database", NULL), args };
+    struct cli_database_name name = cli_database_named(args, &cli->arena);
+    struct cli_check_options options = { cli_has(args, "--repair"), cli->json, name.project,
+                                         name.id, args };
 
     if (options.database && strcmp(options.database, "(default)") == 0)
         options.database = "";
@@ -348,8 +348,7 @@ const struct cli_command cli_check_commands[] = {
       check_run, CLI_CLUSTER | CLI_RUNNING,
       CLI_FLAGS({ "--repair", CLI_SWITCH, NULL, "Rebuild the index rows that are wrong." },
                 { "--project", CLI_TEXT, "ID", "Only this project's databases and tables." },
-                { "--database", CLI_TEXT, "ID", "Only this database, such as (default)." },
-                CLI_FLAG_JSON),
+                { CLI_FLAG_DATABASE("Only this database, such as (default)") }, CLI_FLAG_JSON),
       .details = "It is safe while clients write. The exit code is 1 if a problem remains." },
     { "check accept", NULL, "Accept the damage that a recovery found, and delete the files it kept",
       "check accept", accept_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },

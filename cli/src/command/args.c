@@ -375,15 +375,22 @@ static void switches_take(const struct parser *p)
     }
 }
 
-static bool required_flags_check(const struct cli_args *args)
+static bool required_flags_check(const struct parser *p)
 {
+    const struct cli_args *args = p->args;
     const struct cli_flag *flag;
 
-    for (size_t i = 0; (flag = cli_flag_at(args->command, i)); i++)
-        if (flag->required && !*cli_text(args, flag->name, "")) {
+    for (size_t i = 0; (flag = cli_flag_at(args->command, i)); i++) {
+        /* A database's name may give the project. */
+        const char *value = strcmp(flag->name, "--project") == 0
+                                ? cli_database_named(args, p->arena).project
+                                : cli_text(args, flag->name, NULL);
+
+        if (flag->required && !(value && *value)) {
             cli_usage(args, "%s is required", flag->name);
             return false;
         }
+    }
     return true;
 }
 
@@ -456,5 +463,7 @@ bool cli_args_parse(const struct cli_section *table, int argc, char **argv,
     for (size_t i = 0; i < p.typed_count; i++)
         if (!flag_check(&p, &p.typed[i]))
             return false;
-    return words_check(&p) && required_flags_check(args);
+    return words_check(&p) && required_flags_check(&p) &&
+           (!cli_takes(args, "--database") ||
+            cli_project_agrees(args, cli_text(args, "--database", NULL), arena));
 }

@@ -41,6 +41,9 @@ struct cli_flag {
 // clang-format off
 #define CLI_FLAG_JSON { "--json", CLI_SWITCH, NULL, "Print JSON." }
 #define CLI_FLAG_YES { "--yes", CLI_SWITCH, NULL, "Do not ask for confirmation." }
+#define CLI_FLAG_PROJECT { "--project", CLI_TEXT, "ID", \
+    "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata." }
+#define CLI_FLAG_DATABASE(about) "--database", CLI_TEXT, "DATABASE", about ": " CLI_DATABASE_FORMS "."
 // clang-format on
 
 /* What main.c does before it calls a subcommand, and how its arguments are parsed. */
@@ -123,6 +126,24 @@ int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallba
 bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *number);
 /* The optimal string alignment distance: insertions, deletions, substitutions and swaps. */
 size_t cli_edit_distance(const char *a, const char *b);
+
+/* ---- database_name.c ---- */
+
+#define CLI_DEFAULT_DATABASE "(default)"
+#define CLI_DATABASE_FORMS "ID, PROJECT/ID or projects/PROJECT/databases/ID"
+
+struct cli_database_name {
+    const char *project; /* NULL: none was named */
+    const char *id;      /* NULL: none was named; "(default)" stays as it is */
+};
+/* Takes CLI_DATABASE_FORMS. Any other text is all `id`, and its slash makes it an invalid one. */
+struct cli_database_name cli_database_name_parse(const char *text, struct base_arena *arena);
+/* What --project and --database say together. The subcommand must declare --project. */
+struct cli_database_name cli_database_named(const struct cli_args *args, struct base_arena *arena);
+/* Whether a database's name, which may be NULL, has the project of --project if both have one.
+ * Returns false after a message on stderr. */
+bool cli_project_agrees(const struct cli_args *args, const char *database,
+                        struct base_arena *arena);
 
 /* ---- table.c: walking the table ---- */
 

@@ -7,6 +7,9 @@
 
 enum { COMMON_USES = 10 };
 
+static const char forms[] = "A DATABASE is " CLI_DATABASE_FORMS
+                            ". The ID of the default database is " CLI_DEFAULT_DATABASE ".";
+
 struct format {
     /* The markup before and after each kind of text. */
     const char *section[2], *command[2], *paragraph[2], *flag[2], *flag_text[2], *example[2];
@@ -178,6 +181,7 @@ static void page_put(const struct cli_section *table, const struct format *forma
     page.all = cli_commands_all(table, &page.arena);
     put(&page, format->paragraph, introduction, false);
     put(&page, format->paragraph, cli_directory_help, false);
+    put(&page, format->paragraph, forms, false);
     put(&page, format->paragraph, "Every command takes these flags:", false);
     flags_put(&page, cli_global_flags);
     if (format->brief) {

@@ -47,14 +47,13 @@ static int flags_read(struct copy *copy, const struct cli_args *args)
     const char *list = copy->api == &copy_datastore ? "--kinds" : "--tables";
     const char *names = cli_text(args, list, NULL);
     const char *fault = side_fault(&copy->source) ?: side_fault(&copy->target);
+    struct cli_database_name name = cli_database_named(args, arena);
     bool check = cli_has(args, "--check"), verify = cli_has(args, "--verify");
 
     copy->mode = verify ? COPY_VERIFY : check ? COPY_CHECK : COPY_WRITE;
-    copy->project = cli_text(args, "--project", "");
+    copy->project = name.project;
     copy->instance = text_of(args, "--instance", "");
-    copy->database = text_of(args, "--database", "");
-    if (strcmp(copy->database, "(default)") == 0)
-        copy->database = "";
+    copy->database = name.id && strcmp(name.id, CLI_DEFAULT_DATABASE) != 0 ? name.id : "";
     copy->name_space = text_of(args, "--namespace", NULL);
     copy->changed = text_of(args, "--changed", NULL);
     copy->reads.rate = cli_number(args, "--rate", 0);
@@ -182,7 +181,7 @@ const struct cli_command cli_copy_commands[] = {
                  "in a file strata-copy-*.state in the current directory." },
     { "copy datastore", NULL, "Copy a database's entities, indexes and settings",
       "copy datastore --from old:8081 --to new:8081 --project shop", copy_command, CLI_ALL_ZONES,
-      CLI_FLAGS({ "--database", CLI_TEXT, "ID", "The database, if not the default one." },
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The database, if not the default one") },
                 { "--namespace", CLI_TEXT, "NAME", "Only this namespace." },
                 { "--kinds", CLI_TEXT, "A,B", "Only these kinds." },
                 { "--changed", CLI_TEXT, "PROPERTY",

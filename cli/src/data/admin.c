@@ -70,7 +70,8 @@ static CH_WAITS struct base_status list(struct cli_db *db)
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status create(struct cli_db *db, const struct cli_args *args)
+static CH_WAITS struct base_status create(struct cli_db *db, const struct cli_args *args,
+                                          const char *id)
 {
     ADMIN(CreateDatabaseRequest)
     request = GOOGLE__FIRESTORE__ADMIN__V1__CREATE_DATABASE_REQUEST__INIT;
@@ -78,18 +79,19 @@ static CH_WAITS struct base_status create(struct cli_db *db, const struct cli_ar
     void *reply;
 
     request.parent = ch_data_str(project_name(db));
-    request.database_id = ch_data_str(args->words[0]);
+    request.database_id = ch_data_str(id);
     request.database = &database;
     database.type = DATABASE(DATABASE_TYPE__DATASTORE_MODE);
     if (cli_has(args, "--delete-protection"))
         database.delete_protection_state = PROTECTION(ENABLED);
     cli_new_project_note(db->cli, db->project);
     BASE_TRY(cli_db_call(db, METHOD(CREATE_DATABASE), &request, &reply));
-    printf("created %s\n", database_name(db, args->words[0]));
+    printf("created %s\n", database_name(db, id));
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status protect(struct cli_db *db, const struct cli_args *args)
+static CH_WAITS struct base_status protect(struct cli_db *db, const struct cli_args *args,
+                                           const char *id)
 {
     ADMIN(UpdateDatabaseRequest)
     request = GOOGLE__FIRESTORE__ADMIN__V1__UPDATE_DATABASE_REQUEST__INIT;
@@ -98,22 +100,23 @@ static CH_WAITS struct base_status protect(struct cli_db *db, const struct cli_a
     void *reply;
 
     request.database = &database;
-    database.name = ch_data_str(database_name(db, args->words[0]));
+    database.name = ch_data_str(database_name(db, id));
     database.delete_protection_state = off ? PROTECTION(DISABLED) : PROTECTION(ENABLED);
-    cli_missing_note(db->cli, db->project, args->words[0]);
+    cli_missing_note(db->cli, db->project, id);
     BASE_TRY(cli_db_call(db, METHOD(UPDATE_DATABASE), &request, &reply));
-    printf("%s %s be deleted\n", database_name(db, args->words[0]), off ? "can" : "cannot");
+    printf("%s %s be deleted\n", database_name(db, id), off ? "can" : "cannot");
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status delete_database(struct cli_db *db, const struct cli_args *args)
+static CH_WAITS struct base_status delete_database(struct cli_db *db, const struct cli_args *args,
+                                                   const char *id)
 {
     ADMIN(DeleteDatabaseRequest)
     request = GOOGLE__FIRESTORE__ADMIN__V1__DELETE_DATABASE_REQUEST__INIT;
-    const char *name = database_name(db, args->words[0]);
+    const char *name = database_name(db, id);
     void *reply;
 
-    cli_missing_note(db->cli, db->project, args->words[0]);
+    cli_missing_note(db->cli, db->project, id);
     if (!cli_agreed(cli_has(args, "--yes"), "%s loses all its entities, indexes and settings",
                     name))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
@@ -126,18 +129,23 @@ static CH_WAITS struct base_status delete_database(struct cli_db *db, const stru
 static CH_WAITS int database_run(struct cli *cli, const struct cli_args *args)
 {
     const char *verb = strchr(args->command->name, ' ') + 1;
+    struct cli_database_name name =
+        cli_database_name_parse(args->count ? args->words[0] : "", &cli->arena);
     struct cli_db db;
 
-    if (args->count && (!*args->words[0] || strchr(args->words[0], '/')))
-        return cli_usage(args, "ID is a database's ID, such as orders or '(default)'");
+    if (args->count && (!*name.id || strchr(name.id, '/')))
+        return cli_usage(args, "DATABASE is " CLI_DATABASE_FORMS ", such as orders or '(default)'");
+    if (!cli_project_agrees(args, args->words[0], &cli->arena))
+        return CLI_USAGE;
     int failed = cli_db_open(&db, cli, args);
 
     if (failed)
         return failed;
+    db.project = name.project ?: db.project;
     return cli_db_close(&db, strcmp(verb, "list") == 0      ? list(&db)
-                             : strcmp(verb, "create") == 0  ? create(&db, args)
-                             : strcmp(verb, "protect") == 0 ? protect(&db, args)
-                                                            : delete_database(&db, args));
+                             : strcmp(verb, "create") == 0  ? create(&db, args, name.id)
+                             : strcmp(verb, "protect") == 0 ? protect(&db, args, name.id)
+                                                            : delete_database(&db, args, name.id));
 }
 
 /* ---- strata delete --kinds and --namespaces ---- */
@@ -241,26 +249,26 @@ struct base_status cli_bulk_delete(struct cli_db *db, const struct cli_args *arg
 }
 
 static const struct cli_flag project[] = {
-    { "--project", CLI_TEXT, "ID",
-      "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else "
-      "strata." },
+    CLI_FLAG_PROJECT,
     { 0 },
 };
 
 const struct cli_command cli_database_commands[] = {
     { "database", NULL, "List, create and delete the Datastore databases of a project",
-      .details = "A database also exists as soon as a client writes to it." },
+      .details =
+          "A database also exists as soon as a client writes to it. DATABASE is " CLI_DATABASE_FORMS
+          "." },
     { "database list", NULL, "List the databases", "database list", database_run, CLI_DB_TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON), project },
-    { "database create", "ID", "Create an empty database", "database create orders", database_run,
-      CLI_DB_TRAITS,
+    { "database create", "DATABASE", "Create an empty database", "database create orders",
+      database_run, CLI_DB_TRAITS,
       CLI_FLAGS(
           { "--delete-protection", CLI_SWITCH, NULL, "Protect the database against deletion." }),
       project },
-    { "database protect", "ID", "Turn a database's delete protection on or off",
+    { "database protect", "DATABASE", "Turn a database's delete protection on or off",
       "database protect orders --off", database_run, CLI_DB_TRAITS,
       CLI_FLAGS({ "--off", CLI_SWITCH, NULL, "Turn the protection off." }), project },
-    { "database delete", "ID", "Delete a database, with its indexes and settings",
+    { "database delete", "DATABASE", "Delete a database, with its indexes and settings",
       "database delete orders", database_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_YES), project },
     { 0 },
 };

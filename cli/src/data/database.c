@@ -15,10 +15,8 @@
 enum { PATIENCE_S = 60, WORDS_MAX = 1000 };
 
 const struct cli_flag cli_db_flags[] = {
-    { "--project", CLI_TEXT, "ID",
-      "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else "
-      "strata." },
-    { "--database", CLI_TEXT, "ID", "The database, if not the default one." },
+    CLI_FLAG_PROJECT,
+    { CLI_FLAG_DATABASE("The database, if not the default one") },
     { "--namespace", CLI_TEXT, "NAME", "The namespace, if not the default one." },
     { 0 },
 };
@@ -44,11 +42,13 @@ static CH_WAITS struct base_status door_find(struct cli *cli, const char **addre
 struct cli_db cli_db_named(struct cli *cli, const struct cli_args *args)
 {
     bool scoped = cli_takes(args, "--database"); /* else the command is about a whole project */
-    const char *database = scoped ? cli_text(args, "--database", "") : "";
+    struct cli_database_name name = cli_database_named(args, &cli->arena);
 
     return (struct cli_db){ .cli = cli,
-                            .project = cli_project(cli_text(args, "--project", NULL)),
-                            .database = strcmp(database, "(default)") != 0 ? database : "",
+                            .project = cli_project(name.project),
+                            .database = name.id && strcmp(name.id, CLI_DEFAULT_DATABASE) != 0
+                                            ? name.id
+                                            : "",
                             .name_space = scoped ? cli_text(args, "--namespace", "") : "",
                             .all_namespaces = !scoped || !cli_has(args, "--namespace"),
                             .patience = PATIENCE_S * CH_S };

@@ -176,14 +176,15 @@ static int yaml_print(struct cli *cli, const queries_reply *reply)
 static CH_WAITS int queries_show(struct cli *cli, const struct cli_args *args)
 {
     CONSOLE_PB(ListQueriesRequest) request = STRATA__CONSOLE__V1__LIST_QUERIES_REQUEST__INIT;
+    struct cli_database_name name = cli_database_named(args, &cli->arena);
     queries_reply *reply;
 
     if (cli_has(args, "--json") && cli_has(args, "--index-yaml")) {
         fprintf(stderr, "strata: give either --json or --index-yaml\n");
         return CLI_USAGE;
     }
-    request.project = ch_data_str(cli_text(args, "--project", ""));
-    request.database = ch_data_str(cli_text(args, "--database", ""));
+    request.project = ch_data_str(name.project ?: "");
+    request.database = ch_data_str(name.id ?: "");
     request.sort = ch_data_str(cli_text(args, "--sort", ""));
     request.limit = (uint32_t)cli_number(args, "--limit", LIMIT_USUAL);
     struct base_status status =
@@ -191,7 +192,7 @@ static CH_WAITS int queries_show(struct cli *cli, const struct cli_args *args)
     if (base_failed(status))
         return cli_fail(cli, status);
     if (!reply->n_shapes)
-        cli_missing_note(cli, cli_str(cli, request.project), cli_text(args, "--database", NULL));
+        cli_missing_note(cli, cli_str(cli, request.project), name.id);
     if (cli_has(args, "--json"))
         return cli_json_print(cli, reply);
     if (cli_has(args, "--index-yaml"))
@@ -209,9 +210,8 @@ const struct cli_command cli_query_stats_commands[] = {
       "queries --project shop --sort p99", queries_show, CLI_CLUSTER | CLI_RUNNING | CLI_TIMED,
       CLI_FLAGS(
           { "--project", CLI_TEXT, "PROJECT", "Show only this project. The default is all." },
-          { "--database", CLI_TEXT, "ID",
-            "Show only this database or Bigtable instance. The default database is "
-            "called " CH_DEFAULT_DATABASE "." },
+          { CLI_FLAG_DATABASE("Show only the Bigtable instance of this ID, or this database, such "
+                              "as " CH_DEFAULT_DATABASE) },
           { "--sort", CLI_CHOICE, "time|calls|p99|read|returned|errors",
             "The column to sort by. The default is time." },
           { "--limit", CLI_NUMBER, "N", "List at most N shapes. The default is 20.", 1, LIMIT_MAX },
