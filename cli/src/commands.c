@@ -21,7 +21,7 @@ extern const struct cli_command cli_up_commands[], cli_down_commands[], cli_emul
     cli_backup_key_commands[], cli_export_bucket_commands[], cli_copy_commands[],
     cli_recover_commands[], cli_ca_commands[], cli_machine_key_commands[], cli_admin_key_commands[],
     cli_audit_commands[], cli_operation_commands[], cli_query_stats_commands[],
-    cli_scaling_commands[];
+    cli_scaling_commands[], cli_job_show_commands[], cli_project_commands[];
 
 static int new_service(const struct cli_args *args)
 {
@@ -95,11 +95,12 @@ const struct cli_section cli_commands[] = {
       LISTS(cli_status_commands, cli_console_commands, cli_task_commands, cli_log_commands,
             cli_trace_commands, cli_query_stats_commands, cli_metric_commands, cli_check_commands,
             cli_audit_commands) },
-    { "Projects", LISTS(cli_bill_commands, cli_quota_commands, cli_credentials_commands) },
+    { "Projects", LISTS(cli_project_commands, cli_bill_commands, cli_quota_commands,
+                        cli_credentials_commands) },
     { "Changing a cluster",
       LISTS(cli_machine_commands, cli_join_commands, cli_machine_key_commands, cli_master_commands,
-            cli_job_commands, cli_scaling_commands, cli_setting_commands, cli_shard_commands,
-            cli_entity_group_commands, cli_zone_commands, cli_upgrade_commands,
+            cli_job_commands, cli_job_show_commands, cli_scaling_commands, cli_setting_commands,
+            cli_shard_commands, cli_entity_group_commands, cli_zone_commands, cli_upgrade_commands,
             cli_recover_commands) },
     { "Clusters on several hosts",
       LISTS(cli_cluster_commands, cli_admin_commands, cli_admin_key_commands, cli_context_commands,

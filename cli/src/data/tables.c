@@ -3,15 +3,21 @@
 #include <stdlib.h>
 
 #include "common/cli.h"
+#include "common/instances.h"
+#include "common/missing.h"
 #include "console/data.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/longrunning/operations.strata.h"
+#include "queryapi/check.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "table_files.h"
+#include "table_schema.h"
 
 #define TAB_PB(Type) Strata__Tablet__V1__##Type
 #define MASTER(NAME) \
     (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
+
+#define USUAL_INSTANCE "main"
 
 enum { PATIENCE_MS = 70000, POLL_MS = 200, ROW_SHOWN = 4096 };
 
@@ -327,6 +333,100 @@ static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
     return cli_exit(cli, base_failed(status) ? status : transfer(&order, true));
 }
 
+/* ---- creating ---- */
+
+/* *id is that of --instance, or NULL. An instance need not be created before its first table, so a
+ * mistyped ID would quietly begin a new one. */
+static CH_WAITS struct base_status instance_choose(struct cli *cli, const char *project,
+                                                   const char **id)
+{
+    struct cli_nearest others = { *id ?: USUAL_INSTANCE };
+    struct cli_instances list;
+
+    BASE_TRY(cli_instances_list(cli, project, &list));
+    for (size_t i = 0; i < list.count; i++)
+        cli_nearest_offer(&others, list.at[i].id);
+    if (!*id && list.count > 1)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "project %s has several instances; choose one with --instance: %s",
+                                project, cli_nearest_text(&others, &cli->arena));
+    if (!*id)
+        *id = list.count ? list.at[0].id : USUAL_INSTANCE;
+    if (!list.count)
+        cli_new_project_note(cli, project);
+    else if (strcmp(others.names[0], *id) != 0)
+        fprintf(stderr, "note: instance %s is new in project %s. Existing instances: %s\n", *id,
+                project, cli_nearest_text(&others, &cli->arena));
+    return BASE_STATUS_OK;
+}
+
+static struct base_status schema_fill(struct cli *cli, const struct cli_args *args,
+                                      cli_table_schema *schema)
+{
+    struct base_arena *arena = &cli->arena;
+    char *families = base_arena_strdup(arena, cli_list(args, "--families", arena));
+    char *splits = base_arena_strdup(arena, cli_list(args, "--splits", arena));
+
+    while (families && *families) {
+        char *text = strsep(&families, ",");
+        const char *id = strsep(&text, ":");
+
+        BASE_TRY(cli_schema_add_family(schema, id, text ?: "", arena));
+    }
+    while (splits && *splits)
+        BASE_TRY(
+            cli_schema_add_split(schema, ch_bytes_of(row_parse(cli, strsep(&splits, ","))), arena));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status create(struct cli *cli, const struct cli_args *args,
+                                          const char *project, const char *instance, const char *id)
+{
+    cli_table_schema *schema;
+    tab_table_schema *made;
+    struct order order;
+    const char *parent;
+
+    BASE_TRY(cli_schema_new("", id, &cli->arena, &schema));
+    BASE_TRY(schema_fill(cli, args, schema));
+    BASE_TRY(order_open(&order, cli, NULL));
+    BASE_TRY(instance_choose(cli, project, &instance));
+    BASE_TRY(cli_instance_name(project, instance, &cli->arena, &parent));
+    schema->parent = ch_data_str(parent);
+    BASE_TRY(console_plainly(
+        ask(&order,
+            &google__bigtable__admin__v2__bigtable_table_admin__service
+                 .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE],
+            schema, &made)));
+    printf("created %s\n", cli_str(cli, made->name));
+    if (!made->n_column_families)
+        fputs("note: the table can store nothing until a client adds a column family. --families "
+              "creates a table with some\n",
+              stderr);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS int create_run(struct cli *cli, const struct cli_args *args)
+{
+    const char *project = cli_project(cli_text(args, "--project", NULL));
+    const char *instance = cli_text(args, "--instance", NULL), *id = args->words[0], *parts[6];
+    char *rest = base_arena_strdup(&cli->arena, id);
+
+    for (size_t i = 0; i < 6; i++)
+        parts[i] = rest ? strsep(&rest, "/") : "";
+    if (!rest && !strcmp(parts[0], "projects") && !strcmp(parts[2], "instances") &&
+        !strcmp(parts[4], "tables")) {
+        if (instance || cli_has(args, "--project"))
+            return cli_usage(args, "a full name needs neither --project nor --instance");
+        project = parts[1];
+        instance = parts[3];
+        id = parts[5];
+    }
+    struct base_status status = qry_check_scope(&(struct qry_scope){ base_bytes_str(project) });
+
+    return cli_exit(cli, base_failed(status) ? status : create(cli, args, project, instance, id));
+}
+
 /* ---- deleted tables ---- */
 
 static CH_WAITS struct base_status copies_open(struct order *order, struct cli *cli,
@@ -439,10 +539,23 @@ static CH_WAITS int discard_run(struct cli *cli, const struct cli_args *args)
 #define TRAITS (CLI_CLUSTER | CLI_RUNNING | CLI_DASH_WORDS)
 
 const struct cli_command cli_table_commands[] = {
-    { "table", NULL, "Show Bigtable tables, and manage their tablets",
+    { "table", NULL, "Create and show Bigtable tables, and manage their tablets",
       .details = "TABLE is a table's ID, its full name, or METADATA. In ROW, \\xNN is one byte." },
     { "table list", NULL, "List the tables", "table list", list_run, TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON) },
+    { "table create", "TABLE", "Create a table",
+      "table create events --families log:maxage=30d,totals:never:intsum --splits g,p", create_run,
+      CLI_CLUSTER | CLI_RUNNING,
+      CLI_FLAGS({ "--families", CLI_LIST, "FAMILY,...",
+                  "The column families, each as NAME, NAME:RULE or NAME:RULE:TYPE." },
+                { "--splits", CLI_LIST, "ROW,...", "Begin a tablet at each of these rows." },
+                { "--instance", CLI_TEXT, "ID",
+                  "The instance, which need not exist. The default is the project's only one, or "
+                  "main if it has none." },
+                CLI_FLAG_PROJECT),
+      .details = "Families are written as for cbt. RULE is never, or a garbage collection rule "
+                 "such as maxversions=1 or 'maxversions=3 and maxage=30d'. TYPE makes an aggregate "
+                 "family, and is intsum, intmin, intmax or inthll." },
     { "table tablets", "TABLE", "List a table's tablets and their servers", "table tablets events",
       tablets_run, TRAITS, CLI_FLAGS(CLI_FLAG_JSON) },
     { "table split", "TABLE ROW", "Begin a new tablet at a row", "table split events user500",

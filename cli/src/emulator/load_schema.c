@@ -5,10 +5,7 @@
 #include "queryapi/ds.h"
 #include "load_tables.h"
 
-/* All but the first are limits of the service, which has the last word. */
-enum { TABLES_MAX = 1000, FAMILIES_MAX = 1000, ID_MAX = 50, FAMILY_ID_MAX = 64, SPLIT_MAX = 4096 };
-
-#define ID_CHARACTERS "-_.0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+enum { TABLES_MAX = 1000, KEY_SHOWN = 50 };
 
 struct parse {
     yaml_parser_t parser;
@@ -93,44 +90,17 @@ static struct base_status list_take(struct parse *p, const char *what,
 static struct base_status unknown(const struct parse *p, const char *key, const char *known)
 {
     return BAD("unknown key \"%s\"; expected %s",
-               base_bytes_show(p->arena, base_bytes_str(key), ID_MAX), known);
-}
-
-static struct base_status id_check(const struct parse *p, const char *what, const char *id,
-                                   size_t max)
-{
-    if (*id && strlen(id) <= max && !id[strspn(id, ID_CHARACTERS)])
-        return BASE_STATUS_OK;
-    return BAD("the %s ID \"%s\" must be 1 to %zu letters, digits, \"-\", \"_\" or \".\"", what,
-               base_bytes_show(p->arena, base_bytes_str(id), max), max);
+               base_bytes_show(p->arena, base_bytes_str(key), KEY_SHOWN), known);
 }
 
 /* ---- a table ---- */
-
-static struct base_status family_add(struct parse *p, const char *name, const char *text)
-{
-    ADMIN_PB(Table) *table = p->table->table;
-    ADMIN_PB(Table__ColumnFamiliesEntry) *entry =
-        ADMIN_NEW(p->arena, Table__ColumnFamiliesEntry, table__column_families_entry);
-
-    BASE_TRY(id_check(p, "family", name, FAMILY_ID_MAX));
-    if (tab_family_find(table, base_bytes_str(name)))
-        return BAD("the family %s is given twice", name);
-    if (table->n_column_families == FAMILIES_MAX)
-        return BAD("a table has at most %d families", FAMILIES_MAX);
-    entry->key = ch_data_str(name);
-    BASE_TRY(base_status_wrap(cli_family_parse(text, p->arena, &entry->value), "family %s", name));
-    BASE_GROW(p->arena, table->column_families, table->n_column_families);
-    table->column_families[table->n_column_families++] = entry;
-    return BASE_STATUS_OK;
-}
 
 static struct base_status family_entry(struct parse *p, const char *name)
 {
     const char *text;
 
     BASE_TRY(base_status_wrap(word_of(p, &text), "a family is written as \"cf: maxversions=1\""));
-    return family_add(p, name, p->null ? "" : text);
+    return cli_schema_add_family(p->table, name, p->null ? "" : text, p->arena);
 }
 
 static struct base_status family_item(struct parse *p)
@@ -138,20 +108,12 @@ static struct base_status family_item(struct parse *p)
     const char *name;
 
     BASE_TRY(base_status_wrap(word_of(p, &name), "a list of families has only their names"));
-    return family_add(p, name, "");
+    return cli_schema_add_family(p->table, name, "", p->arena);
 }
 
 static struct base_status split_item(struct parse *p)
 {
-    ADMIN_PB(CreateTableRequest__Split) *split =
-        ADMIN_NEW(p->arena, CreateTableRequest__Split, create_table_request__split);
-
-    if (p->text.len == 0 || p->text.len > SPLIT_MAX)
-        return BAD("a split is a row key of 1 to %d bytes", SPLIT_MAX);
-    split->key = ch_data_of(p->text);
-    BASE_GROW(p->arena, p->table->initial_splits, p->table->n_initial_splits);
-    p->table->initial_splits[p->table->n_initial_splits++] = split;
-    return BASE_STATUS_OK;
+    return cli_schema_add_split(p->table, p->text, p->arena);
 }
 
 static struct base_status table_entry(struct parse *p, const char *key)
@@ -166,19 +128,13 @@ static struct base_status table_entry(struct parse *p, const char *key)
 
 static struct base_status table_take(struct parse *p, const char *id)
 {
-    BASE_TRY(id_check(p, "table", id, ID_MAX));
-    if (strchr("-.", *id))
-        return BAD("the table ID %s must not begin with \"%c\"", id, *id);
+    BASE_TRY(cli_schema_new(p->parent, id, p->arena, &p->table));
     for (size_t i = 0; i < p->count; i++)
         if (base_bytes_eq_str(ch_bytes_of(p->tables[i]->table_id), id) &&
             base_bytes_eq_str(ch_bytes_of(p->tables[i]->parent), p->parent))
             return BAD("the table %s is given twice", id);
     if (p->count == TABLES_MAX)
         return BAD("there are more than %d tables", TABLES_MAX);
-    p->table = ADMIN_NEW(p->arena, CreateTableRequest, create_table_request);
-    p->table->parent = ch_data_str(p->parent);
-    p->table->table_id = ch_data_str(id);
-    p->table->table = ADMIN_NEW(p->arena, Table, table);
     BASE_GROW(p->arena, p->tables, p->count);
     p->tables[p->count++] = p->table;
     return mapping_take(p, "a table", table_entry);
@@ -194,10 +150,7 @@ static struct base_status instance_entry(struct parse *p, const char *key)
 
 static struct base_status instance_take(struct parse *p, const char *id)
 {
-    BASE_TRY(id_check(p, "instance", id, ID_MAX));
-    p->parent = base_arena_printf(p->arena, "projects/%s/instances/%s", p->project, id);
-    if (strcmp(p->parent, TAB_OWN_INSTANCE) == 0)
-        return BAD("%s is reserved; choose another instance or --project", p->parent);
+    BASE_TRY(cli_instance_name(p->project, id, p->arena, &p->parent));
     return mapping_take(p, "an instance", instance_entry);
 }
 

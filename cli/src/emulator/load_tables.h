@@ -12,14 +12,7 @@
 #ifndef CLI_EMULATOR_LOAD_TABLES_H
 #define CLI_EMULATOR_LOAD_TABLES_H
 
-#include "common/cli.h"
-#include "tablet/writer.h"
-
-#define ADMIN_PB(Type) Google__Bigtable__Admin__V2__##Type
-#define ADMIN_NEW(arena, Type, lower) \
-    CH_MESSAGE(arena, Google__Bigtable__Admin__V2__##Type, google__bigtable__admin__v2__##lower)
-
-typedef ADMIN_PB(CreateTableRequest) cli_table_schema;
+#include "data/table_schema.h"
 
 /* ---- load_schema.c; pure. The results are in `arena`. ---- */
 
@@ -27,12 +20,6 @@ typedef ADMIN_PB(CreateTableRequest) cli_table_schema;
 struct base_status cli_schemas_parse(struct base_bytes yaml, const char *project,
                                      struct base_arena *arena, cli_table_schema ***tables,
                                      size_t *count) BASE_MUST_CHECK;
-
-/* ---- load_family.c; pure ---- */
-
-/* A family as `cbt createtable` takes it: a GC rule, an aggregate type, or "RULE:TYPE". */
-struct base_status cli_family_parse(const char *text, struct base_arena *arena,
-                                    ADMIN_PB(ColumnFamily) * *family) BASE_MUST_CHECK;
 
 /* ---- load_tables.c ---- */
 

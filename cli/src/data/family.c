@@ -1,10 +1,10 @@
-/* load_family.c: a column family in the notation of cbt. It is translated to the JSON of a
+/* family.c: a column family in the notation of cbt. It is translated to the JSON of a
  * ColumnFamily, which is much shorter to build than the message. */
 #include <inttypes.h>
 
 #include "base/units.h"
 #include "queryapi/ds.h"
-#include "load_tables.h"
+#include "table_schema.h"
 
 enum { TEXT_MAX = 500, NESTING_MAX = 4, NS_PER_S = 1000000000 };
 
