@@ -45,7 +45,8 @@ static void tell(void *self, const struct bak_progress *progress)
     char note[80];
 
     b->progress = *progress;
-    snprintf(note, sizeof(note), "%" PRIu64 " rows%s", progress->rows,
+    snprintf(note, sizeof(note), "%" PRIu64 " %s%s", progress->rows,
+             progress->rows == 1 ? "row" : "rows",
              b->estimate >= progress->bytes ? "; the total is an estimate" : "");
     cli_progress_update(&b->bar, (double)progress->bytes,
                         (double)(progress->total_bytes ? progress->total_bytes : b->estimate),
@@ -64,8 +65,8 @@ static void done(struct backing *b, const char *what)
                ", \"seconds\": %.3f}\n",
                b->name, p->rows, p->bytes, p->chunks, p->new_chunks, p->new_bytes, seconds);
     else
-        printf("%s %s: %" PRIu64 " rows, %.1f MiB in %.1f s\n", what, b->name, p->rows,
-               mib(p->bytes), seconds);
+        printf("%s %s: %s, %.1f MiB in %.1f s\n", what, b->name,
+               cli_counted(b->arena, p->rows, "rows"), mib(p->bytes), seconds);
 }
 
 /* ---- subcommands ---- */
@@ -254,8 +255,8 @@ static CH_WAITS struct base_status list(struct backing *b)
             BASE_TRY(warn_if_partial(b));
     }
     cli_table_show(&table, b->json, "backups");
-    return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %zu backups cannot be read", unread,
-                                     count)
+    return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %s cannot be read", unread,
+                                     cli_counted(b->arena, count, "backups"))
                   : BASE_STATUS_OK;
 }
 

@@ -143,6 +143,7 @@ static CH_WAITS struct base_status take_target(struct cli *cli, const char *targ
     return BASE_STATUS_OK;
 }
 
+/* A number needs its unit here. Whoever types --keep 30 means days, and would lose the backups. */
 static struct base_status take_period(const struct cli_args *args, const char *flag,
                                       int64_t *seconds)
 {
@@ -151,7 +152,7 @@ static struct base_status take_period(const struct cli_args *args, const char *f
 
     if ((text && !base_duration_parse(text, &period)) || period < CH_S)
         return BAD("%s must be a duration of at least 1s, such as 12h or 7d", flag);
-    *seconds = period / CH_S;
+    *seconds = period / CH_S + (period % CH_S > 0);
     return BASE_STATUS_OK;
 }
 
@@ -267,8 +268,9 @@ static CH_WAITS struct base_status turn_off(struct cli *cli)
 
 static const struct cli_flag flags[] = {
     { "--at", CLI_TEXT, "HH:MM", "The time of day in UTC. The default is 02:00." },
-    { "--every", CLI_TEXT, "DURATION", "The interval. The default is 1d." },
-    { "--keep", CLI_TEXT, "DURATION", "How long backups are kept. The default is 7d." },
+    { "--every", CLI_TEXT, "DURATION", "The interval, with its unit. The default is 1d." },
+    { "--keep", CLI_TEXT, "DURATION",
+      "How long backups are kept, with the unit. The default is 7d." },
     { "--machine", CLI_TEXT, "NAME", "The machine that makes the backups, or any." },
     { "--key-file", CLI_PATH, "FILE", "Encrypt with this key, which the cluster then stores." },
     CLI_FLAG_RATE,

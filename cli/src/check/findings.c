@@ -170,8 +170,9 @@ void cli_found_totals(struct cli_findings *all, const struct qry_check_totals *t
     char text[100];
 
     if (all->of_database > LINES_A_DATABASE && !all->options->json) {
-        snprintf(text, sizeof(text), "%" PRIu64 " more findings; --json lists all",
-                 all->of_database - LINES_A_DATABASE);
+        snprintf(text, sizeof(text), "%" PRIu64 " more finding%s; --json lists all",
+                 all->of_database - LINES_A_DATABASE,
+                 all->of_database == LINES_A_DATABASE + 1 ? "" : "s");
         print_of_database(all, all->database, "", NULL, text);
     }
     if (totals->restoring)

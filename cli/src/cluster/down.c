@@ -54,9 +54,8 @@ static CH_WAITS int down(struct cli *cli, const struct cli_args *args)
 
     bool a_part = cli_is_fleet(cli) && (cli->cell.machine_count > 1 || !*cli->cell.self);
 
-    if (!cli_agreed(yes || !a_part,
-                    "cluster %s has %zu machines, and this stops only what runs on this host",
-                    cli->cell.cell, cli->cell.machine_count))
+    if (!cli_agreed(yes || !a_part, "cluster %s has %s, and this stops only what runs on this host",
+                    cli->cell.cell, cli_counted(&cli->arena, cli->cell.machine_count, "machines")))
         return CLI_FAILED;
     status = cli_lock(cli, &lock);
     if (base_failed(status))

@@ -49,8 +49,8 @@ static CH_WAITS struct base_status scale(struct cli *cli, const char *name, cons
     }
     BASE_TRY(change(cli, name, spec, false, yes));
     if (spec->autoscale)
-        printf("job %s follows its load, now with %lu to %" PRIu32 " tasks\n", name, tasks,
-               spec->autoscale->max);
+        printf("job %s follows its load, now with %lu to %s\n", name, tasks,
+               cli_counted(&cli->arena, spec->autoscale->max, "tasks"));
     return BASE_STATUS_OK;
 }
 

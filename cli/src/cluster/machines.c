@@ -401,8 +401,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
             text = "the blocks of a dead writer are deleted within some minutes";
         }
         cli_progress_update(&progress, (double)(blocks_total - blocks_before), (double)blocks_total,
-                            base_arena_printf(&cli->arena, "%zu task%s left%s%s", left,
-                                              left == 1 ? "" : "s", *text ? ": " : "", text));
+                            base_arena_printf(&cli->arena, "%s left%s%s",
+                                              cli_counted(&cli->arena, left, "tasks"),
+                                              *text ? ": " : "", text));
         if (left > 0 && ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED,
                                     "the drain is not over; strata machine drain %s goes on, "
@@ -452,9 +453,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status blocks_check(struct cli *cli,
     return base_status_make(
         BASE_FAILED_PRECONDITION,
         "%s machine %s; start the machines that are off, or add --lose-data",
-        blocks < 0
-            ? "no blockmaster says whether blocks need"
-            : base_arena_printf(&cli->arena, "%" PRId64 " blocks may be lost without", blocks),
+        blocks < 0 ? "no blockmaster says whether blocks need"
+                   : base_arena_printf(&cli->arena, "%s may be lost without",
+                                       cli_counted(&cli->arena, (uint64_t)blocks, "blocks")),
         name);
 }
 

@@ -296,8 +296,8 @@ static CH_WAITS struct base_status blockmasters_scale(struct cli *cli, int by, u
     BASE_TRY(cli_job_get(cli, blocks, &spec));
     if (by > 0 && spec->tasks >= cli->cell.machine_count)
         return base_status_make(BASE_FAILED_PRECONDITION,
-                                "each of the %zu machines has a blockmaster already",
-                                cli->cell.machine_count);
+                                "each machine has a blockmaster already, and the cluster has %s",
+                                cli_counted(&cli->arena, cli->cell.machine_count, "machines"));
     *tasks = spec->tasks = (uint32_t)((int)spec->tasks + by);
     return cli_job_update(cli, spec);
 }

@@ -141,9 +141,9 @@ static struct base_status masters_plan(struct up *up)
         return BASE_STATUS_OK;
     }
     if (count > cell->machine_count)
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "--masters %zu: the cluster has only %zu machines", count,
-                                cell->machine_count);
+        return base_status_make(BASE_INVALID_ARGUMENT, "--masters %zu: the cluster has only %s",
+                                count,
+                                cli_counted(&up->cli->arena, cell->machine_count, "machines"));
     masters_fill(cell, up->cli, count);
     if (up->wanted_state)
         cell->state = base_arena_strdup(&up->cli->arena, up->wanted_state);
@@ -365,10 +365,10 @@ static const char *task_text(struct cli *cli, const CLI_PB(Task) * task)
     if (task->state == CLI_TASK(PENDING) && task->reason.len > 0)
         return base_arena_printf(&cli->arena, "%s (%s)", text, cli_str(cli, task->reason));
     if (task->last_exit.len > 0)
-        return base_arena_printf(
-            &cli->arena, "%s (%" PRIu32 " restarts, last: %s; see strata logs %s/%" PRIu32 ")",
-            text, task->restarts, cli_str(cli, task->last_exit), cli_str(cli, task->job),
-            task->index);
+        return base_arena_printf(&cli->arena, "%s (%s, last: %s; see strata logs %s/%" PRIu32 ")",
+                                 text, cli_counted(&cli->arena, task->restarts, "restarts"),
+                                 cli_str(cli, task->last_exit), cli_str(cli, task->job),
+                                 task->index);
     return text;
 }
 
@@ -470,7 +470,8 @@ static CH_WAITS void endpoints_print(struct up *up)
     struct cli *cli = up->cli;
     double seconds = (double)(ch_now(cli->env) - up->start.began) / (double)CH_S;
 
-    printf("the cluster is up (%zu machines, %.1f s)\n", cli->cell.machine_count, seconds);
+    printf("the cluster is up (%s, %.1f s)\n",
+           cli_counted(&cli->arena, cli->cell.machine_count, "machines"), seconds);
     for (size_t i = 0; i < CLI_FRONT_CONSOLE; i++) {
         if (cli_up_jobs_serve(&up->jobs, cli->cell.fronts[i].name))
             printf("  %-9s  %s\n", cli->cell.fronts[i].name,
@@ -677,7 +678,8 @@ const struct cli_command cli_up_commands[] = {
                 { "--witness", CLI_SWITCH, NULL,
                   "Make the last zone a witness, which votes and stores no data." },
                 { "--zone-delay", CLI_TEXT, "DURATION",
-                  "Delay each message between zones, for example by 30ms." }),
+                  "Delay each message between zones, for example by 30ms. A number without a unit "
+                  "is in milliseconds." }),
       .details = "In a cluster on several hosts, it starts only this host's machine." },
     { 0 },
 };

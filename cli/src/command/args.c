@@ -95,16 +95,15 @@ static bool integer_parse(const char *text, int64_t *number)
     return end != text && !*end && !errno;
 }
 
-static bool seconds_parse(const char *text, int64_t *seconds)
+/* A number without a unit is in seconds. */
+static bool duration_parse(const char *text, int64_t *ns)
 {
-    int64_t ns = 0;
+    static const struct base_unit bare[] = { { "", SECOND_NS }, { 0 } };
+    int64_t seconds;
 
-    if (integer_parse(text, seconds))
-        return true;
-    if (!base_duration_parse(text, &ns) || ns % SECOND_NS)
-        return false;
-    *seconds = ns / SECOND_NS;
-    return true;
+    if (integer_parse(text, &seconds))
+        return seconds >= 0 && !__builtin_mul_overflow(seconds, SECOND_NS, ns);
+    return base_duration_parse(text, ns) || base_quantity_parse(text, bare, ns);
 }
 
 static void expectation_put(struct base_buf *out, const struct cli_flag *flag)
@@ -128,6 +127,7 @@ bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *num
 {
     struct base_buf expected = { 0 };
     uint64_t bytes = 0;
+    int64_t ns = 0;
     bool good;
 
     switch (flag->type) {
@@ -138,7 +138,8 @@ bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *num
         good = integer_parse(text, number);
         break;
     case CLI_DURATION:
-        good = seconds_parse(text, number);
+        good = duration_parse(text, &ns);
+        *number = ns / SECOND_NS + (ns % SECOND_NS > 0);
         break;
     case CLI_SIZE:
         good = base_size_parse(text, &bytes);
@@ -218,6 +219,15 @@ int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallba
     return given ? given->number : fallback;
 }
 
+int64_t cli_duration_ns(const struct cli_args *args, const char *name, int64_t fallback_ns)
+{
+    const struct cli_given *given = given_find(args, name);
+    int64_t ns = fallback_ns;
+
+    BASE_ASSERT(!given || duration_parse(given->text, &ns));
+    return ns;
+}
+
 /* ---- the parser ---- */
 
 struct typed_flag {
@@ -295,6 +305,73 @@ static int flag_take(struct parser *p, char *text, const char *next)
     return 1 + takes_next;
 }
 
+/* Words that people know from other tools, each with the command or the verb that does it here. */
+static const char *const synonyms[][2] = {
+    { "start", "up" },
+    { "run", "up" },
+    { "serve", "up" },
+    { "launch", "up" },
+    { "restart", "down" },
+    { "stop", "down" },
+    { "shutdown", "down" },
+    { "halt", "down" },
+    { "health", "status" },
+    { "info", "status" },
+    { "top", "hot" },
+    { "tail", "logs" },
+    { "ui", "console" },
+    { "web", "console" },
+    { "dashboard", "console" },
+    { "query", "gql" },
+    { "select", "gql" },
+    { "lookup", "get" },
+    { "read", "get" },
+    { "insert", "put" },
+    { "upsert", "put" },
+    { "write", "put" },
+    { "dump", "export" },
+    { "load", "import" },
+    { "migrate", "copy" },
+    { "config", "setting" },
+    { "login", "context join" },
+    { "node", "machine list" },
+    { "nodes", "machine list" },
+    { "tasks", "ps" },
+    { "db", "database" },
+    { "createtable", "table create" },
+    { "ls", "table list" },
+    { "ls", "list" },
+    { "rm", "delete" },
+    { "remove", "delete" },
+    { "drop", "delete" },
+    { "drop", "discard" },
+    { "delete", "discard" },
+    { "delete", "kill" },
+    { "stop", "kill" },
+    { "delete", "forget" },
+    { "remove", "forget" },
+    { "describe", "show" },
+    { "get", "show" },
+    { "info", "show" },
+    { "status", "show" },
+    { "add", "create" },
+    { "new", "create" },
+    { "create", "submit" },
+    { "start", "submit" },
+    { "run", "submit" },
+    { "create", "load" },
+    { "add", "token" },
+};
+
+/* `last_word` is the name of a command, or under a noun its verb. */
+static bool is_synonym(const char *typed, const char *last_word)
+{
+    for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++)
+        if (strcmp(synonyms[i][0], typed) == 0 && strcmp(synonyms[i][1], last_word) == 0)
+            return true;
+    return false;
+}
+
 static bool command_unknown(const struct parser *p)
 {
     struct suggestion s = { p->unknown ? p->unknown : p->args->words[0] };
@@ -303,6 +380,10 @@ static bool command_unknown(const struct parser *p)
         const struct cli_command *command = p->all[i];
         const char *last_word = p->noun ? cli_verb_of(command, p->noun) : command->name;
 
+        if (last_word && is_synonym(s.typed, last_word)) {
+            s.best = command->name;
+            break;
+        }
         if (!last_word || command->traits & CLI_HIDDEN || (!p->noun && cli_is_verb(command)))
             continue;
         suggestion_offer(&s, last_word, command->name);

@@ -22,7 +22,7 @@ enum cli_type {
     CLI_PATH,     /* a text that shells complete as a file name */
     CLI_CHOICE,   /* one of the words of `value`, which has "|" between them */
     CLI_NUMBER,   /* from `min` to `max` */
-    CLI_DURATION, /* whole seconds from `min` to `max`: "90", "90s", "10m", "2h", "7d" */
+    CLI_DURATION, /* seconds, rounded up, from `min` to `max`: "90", "500ms", "10m", "7d" */
     CLI_SIZE      /* bytes from `min` to `max`: "4096", "50MiB" */
 };
 #define CLI_DAY_S INT64_C(86400)
@@ -121,6 +121,8 @@ const char *cli_text(const struct cli_args *args, const char *name, const char *
 const char *cli_list(const struct cli_args *args, const char *name, struct base_arena *arena);
 /* A number, a duration in seconds, or a size in bytes. */
 int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallback);
+/* A duration that is not rounded. */
+int64_t cli_duration_ns(const struct cli_args *args, const char *name, int64_t fallback_ns);
 
 /* Parses a positional argument as `flag` says. Returns false after a message on stderr. */
 bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *number);

@@ -255,8 +255,8 @@ static CH_WAITS struct base_status pass_run(struct copy *copy)
         printf("copied in %.1f s: ", seconds);
     else
         printf("caught up with a lag of %.1f s: ", seconds);
-    printf("%" PRIu64 " %s written, %" PRIu64 " deleted\n", copy->written, copy->api->items,
-           copy->deleted);
+    printf("%s written, %" PRIu64 " deleted\n",
+           cli_counted(&copy->cli->arena, copy->written, copy->api->items), copy->deleted);
     fflush(stdout);
     return BASE_STATUS_OK;
 }
@@ -272,8 +272,8 @@ static CH_WAITS struct base_status check(struct copy *copy, bool has_state)
     if (copy->obstacles)
         return base_status_make(BASE_FAILED_PRECONDITION, "found %" PRIu64 " obstacle%s",
                                 copy->obstacles, copy->obstacles == 1 ? "" : "s");
-    printf("found no obstacle in %s%" PRIu64 " %s\n", copy->quick ? "the first " : "", copy->read,
-           copy->api->items);
+    printf("found no obstacle in %s%s\n", copy->quick ? "the first " : "",
+           cli_counted(&copy->cli->arena, copy->read, copy->api->items));
     return BASE_STATUS_OK;
 }
 
@@ -292,9 +292,10 @@ static CH_WAITS struct base_status verify_begin(struct copy *copy, bool has_stat
     }
     copy->read = copy->verified;
     printf("resuming from %s\n"
-           "not compared: changes to the %" PRIu64 " %s that an interrupted run found equal in the "
+           "not compared: changes to the %s that an interrupted run found equal in the "
            "last %" PRId64 " s\n",
-           copy->state_path, copy->verified, copy->api->items, age_s + 1);
+           copy->state_path, cli_counted(&copy->cli->arena, copy->verified, copy->api->items),
+           age_s + 1);
     return BASE_STATUS_OK;
 }
 
@@ -308,7 +309,7 @@ static CH_WAITS struct base_status verify(struct copy *copy, bool has_state)
     if (copy->differences)
         return base_status_make(BASE_FAILED_PRECONDITION, "found %" PRIu64 " difference%s",
                                 copy->differences, copy->differences == 1 ? "" : "s");
-    printf("equal: %" PRIu64 " %s", copy->read, copy->api->items);
+    printf("equal: %s", cli_counted(&copy->cli->arena, copy->read, copy->api->items));
     if (earlier)
         printf(", but %" PRIu64 " of them only as the interrupted run saw them", earlier);
     printf("\n");

@@ -159,6 +159,23 @@ static CH_WAITS struct base_status ask(struct cli_db *db, const char *gql, const
     return BASE_STATUS_OK;
 }
 
+/* A local cluster begins to build the index that the query needs. A secured one refuses the query,
+ * and a sample should not leave indexes in it. */
+static CH_WAITS struct base_status first_ask(struct cli_db *db, const char *gql, const char **line)
+{
+    struct base_status status = ask(db, gql, line);
+
+    if (status.code != BASE_FAILED_PRECONDITION || db->ad_hoc)
+        return status;
+    base_status_free(&status);
+    db->ad_hoc = true;
+    BASE_TRY(ask(db, gql, line));
+    fputs("note: this cluster builds no index for a query, so those that lack one are sorted in "
+          "memory, as by strata gql --without-index\n",
+          stderr);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status show(struct sample *s)
 {
     static const struct cli_table_column columns[] = { { "QUERY", "description" },
@@ -171,8 +188,7 @@ static CH_WAITS struct base_status show(struct sample *s)
     struct cli_table table = cli_table_of(arena, columns);
     for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
         const char *answer;
-        /* The first time makes the index that the query needs. */
-        BASE_TRY(ask(&s->db, shown[i].gql, &answer));
+        BASE_TRY(first_ask(&s->db, shown[i].gql, &answer));
         ch_time begin = ch_now(s->db.cli->env);
         BASE_TRY(ask(&s->db, shown[i].gql, &answer));
         double ms = (double)(ch_now(s->db.cli->env) - begin) / 1e6;

@@ -95,6 +95,6 @@ int cli_transfer_close(struct cli_transfer *t, struct base_status status, const 
     if (done && !base_failed(status) && t->db.json)
         printf("{\"entities\": %" PRIu64 "}\n", t->entities);
     else if (done && !base_failed(status))
-        printf("%s %" PRIu64 " entit%s\n", done, t->entities, t->entities == 1 ? "y" : "ies");
+        printf("%s %s\n", done, cli_counted(&t->db.page, t->entities, "entities"));
     return cli_db_close(&t->db, status);
 }

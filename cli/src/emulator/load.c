@@ -316,11 +316,6 @@ struct base_status cli_load_declare(struct cli *cli, const struct cli_load *load
 
 /* ---- loading; *done says what a file gave ---- */
 
-static const char *count_text(struct cli *cli, uint64_t count, const char *one, const char *many)
-{
-    return base_arena_printf(&cli->arena, "%" PRIu64 " %s", count, count == 1 ? one : many);
-}
-
 static CH_WAITS struct base_status tables_load(struct cli *cli, const struct file *file,
                                                const char **done)
 {
@@ -334,7 +329,7 @@ static CH_WAITS struct base_status tables_load(struct cli *cli, const struct fil
         new += created;
     }
     *done = base_arena_printf(&cli->arena, "%s (%zu new) in project %s",
-                              count_text(cli, file->table_count, "table", "tables"), new,
+                              cli_counted(&cli->arena, file->table_count, "tables"), new,
                               file->project);
     return BASE_STATUS_OK;
 }
@@ -347,7 +342,7 @@ static CH_WAITS struct base_status rows_load(struct cli *cli, const struct file 
 
     BASE_TRY(cli_rows_load(cli, table, file->path, true, &rows));
     *done =
-        base_arena_printf(&cli->arena, "%s in %s/tables/%s", count_text(cli, rows, "row", "rows"),
+        base_arena_printf(&cli->arena, "%s in %s/tables/%s", cli_counted(&cli->arena, rows, "rows"),
                           cli_str(cli, table->parent), cli_str(cli, table->table_id));
     return BASE_STATUS_OK;
 }
@@ -362,13 +357,13 @@ static CH_WAITS struct base_status indexes_load(struct cli_db *db, const struct 
     if (file->is_kept) {
         BASE_TRY(cli_index_read(db->cli, file->path, &list));
         *done = base_arena_printf(&db->cli->arena, "%s, to be built as queries ask",
-                                  count_text(db->cli, list.count, "index", "indexes"));
+                                  cli_counted(&db->cli->arena, list.count, "indexes"));
         return BASE_STATUS_OK;
     }
     BASE_TRY(cli_index_load(db, file->path, &reply));
     *done = base_arena_printf(
         &db->cli->arena, "%s (%zu new) in project %s",
-        count_text(db->cli, reply->n_added + reply->n_present, "index", "indexes"), reply->n_added,
+        cli_counted(&db->cli->arena, reply->n_added + reply->n_present, "indexes"), reply->n_added,
         file->project);
     return BASE_STATUS_OK;
 }
@@ -380,7 +375,7 @@ static CH_WAITS struct base_status entities_load(struct cli_transfer *t, const s
 
     BASE_TRY(cli_import_store(t, file->kind));
     *done = base_arena_printf(&cli->arena, "%s%s%s in project %s%s%s",
-                              count_text(cli, t->entities, "entity", "entities"),
+                              cli_counted(&cli->arena, t->entities, "entities"),
                               file->kind ? " of kind " : "", file->kind ? file->kind : "",
                               file->project, *file->database ? ", database " : "", file->database);
     return BASE_STATUS_OK;

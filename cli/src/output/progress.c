@@ -40,7 +40,9 @@ const char *cli_progress_text(const struct cli_progress *progress, double done, 
     if (total > 0 && total >= done)
         text = base_arena_printf(arena, "%s of %s", text, amount_text(progress, total, arena));
     if (progress->unit)
-        text = base_arena_printf(arena, "%s %s", text, progress->unit);
+        text = base_arena_printf(
+            arena, "%s %s", text,
+            cli_noun(arena, (uint64_t)(total >= done ? total : done), progress->unit));
     if (rate > 0)
         text = base_arena_printf(arena, "%s, %s/s", text, amount_text(progress, rate, arena));
     if (rate > 0 && total > done)

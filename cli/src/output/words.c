@@ -32,7 +32,8 @@ const char *cli_noun(struct base_arena *arena, uint64_t count, const char *plura
         return plural;
     if (len > 3 && strcmp(plural + len - 3, "ies") == 0)
         return base_arena_printf(arena, "%.*sy", len - 3, plural);
-    return base_arena_printf(arena, "%.*s", len - 1, plural);
+    return base_arena_printf(
+        arena, "%.*s", len - (len > 3 && strcmp(plural + len - 3, "xes") == 0 ? 2 : 1), plural);
 }
 
 const char *cli_counted(struct base_arena *arena, uint64_t count, const char *plural)

@@ -304,11 +304,13 @@ static void incomplete_print(struct cli *cli, const struct blk_recover_report *r
     for (size_t i = 0; i < report->incomplete_count && i < FILES_SHOWN; i++) {
         const struct blk_incomplete_file *file = &report->incomplete[i];
 
-        printf("  %s, created at %s, has lost %" PRIu64 " of %" PRIu64 " blocks\n", file->path,
-               cli_time_text(cli, (uint64_t)file->created_us), file->blocks_lost, file->blocks);
+        printf("  %s, created at %s, has lost %" PRIu64 " of %s\n", file->path,
+               cli_time_text(cli, (uint64_t)file->created_us), file->blocks_lost,
+               cli_counted(&cli->arena, file->blocks, "blocks"));
     }
     if (report->incomplete_count > FILES_SHOWN)
-        printf("  and %zu newer files\n", report->incomplete_count - FILES_SHOWN);
+        printf("  and %s\n",
+               cli_counted(&cli->arena, report->incomplete_count - FILES_SHOWN, "newer files"));
     printf("  Writes in the lost blocks of a commit log (/tablet/log) are lost. An SSTable "
            "(/tablet/sst) is replaced by the files that it was made from, if they survive.\n");
 }
@@ -338,12 +340,14 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
         printf("  Files that were written during the gap may be lost, so key ranges may be "
                "damaged.\n");
     if (blocks->skipped)
-        printf("  %" PRIu64 " later entries are not applied, because the gap may have changed "
-               "their meaning. Expect damaged key ranges, or missing tables.\n",
-               blocks->skipped);
-    printf("  It knows %" PRIu64 " files with %" PRIu64 " blocks, of which %" PRIu64
-           " are only on lost machines.\n",
-           blocks->files, blocks->blocks, blocks->blocks_lost);
+        printf("  %" PRIu64 " later %s not applied, because the gap may have changed "
+               "%s meaning. Expect damaged key ranges, or missing tables.\n",
+               blocks->skipped, blocks->skipped == 1 ? "entry is" : "entries are",
+               blocks->skipped == 1 ? "its" : "their");
+    printf("  It knows %s with %s, of which %" PRIu64 " %s only on lost machines.\n",
+           cli_counted(&cli->arena, blocks->files, "files"),
+           cli_counted(&cli->arena, blocks->blocks, "blocks"), blocks->blocks_lost,
+           blocks->blocks_lost == 1 ? "is" : "are");
     incomplete_print(cli, blocks);
     cli_recovery_bound_print(cli, plan);
     printf("A write that was never acknowledged may take effect.\n");

@@ -109,7 +109,8 @@ static void plan_print(struct cli *cli, const struct txn_recovery *recovery)
     logs_print(cli, recovery);
     printf("%s will found it again on the rows in the data table", task_of(recovery->survivor));
     if (recovery->survivor->told->last)
-        printf(", and on %" PRIu64 " newer commits in its log", recovery->outlook->commits);
+        printf(", and on %s in its log",
+               cli_counted(&cli->arena, recovery->outlook->commits, "newer commits"));
     printf(".\n");
     losses_print(cli, recovery);
     printf("Old members that return are refused until their logs are wiped, which this command "

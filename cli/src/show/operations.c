@@ -25,7 +25,7 @@ static const char *second_text(struct cli *cli, int64_t us)
 static const char *progress_text(struct base_arena *arena, const qry_record *record)
 {
     const char *done =
-        base_arena_printf(arena, "%" PRIu64 " %.*s", record->done, BASE_FMT(record->unit));
+        cli_counted(arena, record->done, base_bytes_cstr(arena, ch_bytes_of(record->unit)));
     double part = (double)(record->total ? record->done : record->bytes),
            whole = (double)(record->total ? record->total : record->total_bytes);
 

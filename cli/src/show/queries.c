@@ -103,14 +103,15 @@ static void absences_print(struct cli *cli, const queries_reply *reply, FILE *ou
 static void coverage_print(struct cli *cli, const queries_reply *reply)
 {
     if (reply->since > 0)
-        printf("%zu of %u shapes, counted since %s.\n", reply->n_shapes, reply->shape_count,
-               moment(cli, reply->since));
+        printf("%zu of %s, counted since %s.\n", reply->n_shapes,
+               cli_counted(&cli->arena, reply->shape_count, "shapes"), moment(cli, reply->since));
     if (reply->complete_since > reply->since + 60)
         printf("A server counts from its start, and the last one started at %s.\n",
                moment(cli, reply->complete_since));
     if (reply->evicted)
-        printf("Not counted above: %.0f calls of %.0f evicted shapes, which took %s.\n",
-               reply->evicted->calls, reply->evicted->shapes,
+        printf("Not counted above: %s of %s, which took %s.\n",
+               cli_counted(&cli->arena, (uint64_t)reply->evicted->calls, "calls"),
+               cli_counted(&cli->arena, (uint64_t)reply->evicted->shapes, "evicted shapes"),
                duration(cli, reply->evicted->total_ns));
     absences_print(cli, reply, stdout);
 }
@@ -122,9 +123,9 @@ static void suggestions_print(struct cli *cli, const queries_reply *reply)
     for (size_t i = 0; i < reply->n_suggestions; i++) {
         const CONSOLE_PB(IndexSuggestion) *one = reply->suggestions[i];
 
-        printf("\nMissing in %s, for %.0f calls that took %s:\n%s",
-               place(cli, one->project, one->database), one->calls, duration(cli, one->total_ns),
-               cli_str(cli, one->yaml));
+        printf("\nMissing in %s, for %s that took %s:\n%s", place(cli, one->project, one->database),
+               cli_counted(&cli->arena, (uint64_t)one->calls, "calls"),
+               duration(cli, one->total_ns), cli_str(cli, one->yaml));
     }
     if (reply->n_suggestions)
         puts("\nstrata queries --index-yaml prints such a file for strata index load.");

@@ -156,12 +156,12 @@ void cli_cell_print(struct cli *cli)
         later += tasks->tasks[i]->for_later;
         away += tasks->tasks[i]->state == CLI_TASK(AWAY);
     }
-    printf("cluster %s in %s, %zu clustermaster%s, %s leads: %zu of %zu tasks healthy",
-           cli_str(cli, machines->cell), cli->dir, cli->cell.master_count,
-           cli->cell.master_count == 1 ? "" : "s", ch_leader_address(cli->master), healthy,
-           tasks->n_tasks - later);
+    printf("cluster %s in %s, %s, %s leads: %zu of %s healthy", cli_str(cli, machines->cell),
+           cli->dir, cli_counted(&cli->arena, cli->cell.master_count, "clustermasters"),
+           ch_leader_address(cli->master), healthy,
+           cli_counted(&cli->arena, tasks->n_tasks - later, "tasks"));
     if (later)
-        printf(", %zu wait for more machines", later);
+        printf(", %zu %s for more machines", later, later == 1 ? "waits" : "wait");
     if (away)
         printf(", %zu for a machine in maintenance", away);
     printf("\n");
@@ -238,8 +238,8 @@ static CH_WAITS int why_show(struct cli *cli, const struct cli_args *args)
     if (reply->task->disk.len)
         printf("  its disk: %s\n", cli_str(cli, reply->task->disk));
     if (reply->task->last_exit.len)
-        printf("  its last process: %s (%" PRIu32 " restarts)\n",
-               cli_str(cli, reply->task->last_exit), reply->task->restarts);
+        printf("  its last process: %s (%s)\n", cli_str(cli, reply->task->last_exit),
+               cli_counted(&cli->arena, reply->task->restarts, "restarts"));
     for (size_t i = 0; i < reply->n_machines; i++)
         printf("  %s\n", cli_str(cli, reply->machines[i]));
     return CLI_OK;

@@ -89,8 +89,10 @@ static void message_print(const CONSOLE_PB(Finding) * message)
 static const char *view_state(struct cli *cli, const CONSOLE_PB(View) * view)
 {
     const char *fill =
-        view->filling ? base_arena_printf(&cli->arena, "filling, %.0f rows done", view->filled_rows)
-                      : "";
+        view->filling
+            ? base_arena_printf(&cli->arena, "filling, %s done",
+                                cli_counted(&cli->arena, (uint64_t)view->filled_rows, "rows"))
+            : "";
 
     if (!view->problem.len)
         return view->filling ? fill : "ready";

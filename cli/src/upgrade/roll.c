@@ -136,8 +136,8 @@ static void progress_show(struct roll *roll)
     cli_progress_update(&roll->progress, (double)done, (double)survey->count, survey->ill);
 }
 
-/* Until the goal is reached, and the cell has been well for `watch_s`. */
-static CH_WAITS struct base_status well_wait(struct roll *roll, enum goal goal, int watch_s)
+/* Until the goal is reached, and the cell has been well for `watch`. */
+static CH_WAITS struct base_status well_wait(struct roll *roll, enum goal goal, ch_time watch)
 {
     struct cli_upgrade *upgrade = roll->upgrade;
     struct cli_survey *survey = &upgrade->survey;
@@ -156,7 +156,7 @@ static CH_WAITS struct base_status well_wait(struct roll *roll, enum goal goal, 
         if (survey->ill || !goal_reached(roll, goal))
             enough = CH_NEVER;
         else if (enough == CH_NEVER)
-            enough = ch_in(env, watch_s * CH_S);
+            enough = ch_in(env, watch);
         upgrade->stays_ill &= enough == CH_NEVER;
         if (ch_now(env) >= enough)
             return BASE_STATUS_OK;
@@ -171,7 +171,7 @@ static CH_WAITS struct base_status well_wait(struct roll *roll, enum goal goal, 
 /* ---- steps ---- */
 
 static CH_WAITS struct base_status task_replace(struct roll *roll, const struct cli_unit *unit,
-                                                int watch_s)
+                                                ch_time watch)
 {
     CLI_PB(SwitchTaskRequest) request = STRATA__CLUSTERMGR__V1__SWITCH_TASK_REQUEST__INIT;
 
@@ -179,11 +179,11 @@ static CH_WAITS struct base_status task_replace(struct roll *roll, const struct 
     request.index = unit->task->index;
     request.version = ch_data_str(roll->version);
     BASE_TRY(cli_unit_call(roll->upgrade->cli, unit, CLI_VERSIONS(SWITCH_TASK), &request));
-    return well_wait(roll, UNIT_RUNS, watch_s);
+    return well_wait(roll, UNIT_RUNS, watch);
 }
 
 static CH_WAITS struct base_status machine_replace(struct roll *roll, const struct cli_unit *unit,
-                                                   int watch_s)
+                                                   ch_time watch)
 {
     struct cli_upgrade *upgrade = roll->upgrade;
     CLI_PB(TryVersionRequest) trial = STRATA__CLUSTERMGR__V1__TRY_VERSION_REQUEST__INIT;
@@ -191,10 +191,11 @@ static CH_WAITS struct base_status machine_replace(struct roll *roll, const stru
 
     trial.version = keep.version = ch_data_str(roll->version);
     /* Longer than this wait, and over before the way back has lost its patience too. */
-    trial.seconds = (uint32_t)(upgrade->patience_s + upgrade->patience_s / 4 + watch_s + 1);
+    trial.seconds =
+        (uint32_t)(upgrade->patience_s + upgrade->patience_s / 4 + (watch + CH_S - 1) / CH_S + 1);
     if (strcmp(unit->version, roll->version) != 0) /* else an earlier command began the trial */
         BASE_TRY(cli_unit_call(upgrade->cli, unit, CLI_VERSIONS(TRY_VERSION), &trial));
-    BASE_TRY(well_wait(roll, UNIT_STARTED, watch_s));
+    BASE_TRY(well_wait(roll, UNIT_STARTED, watch));
     BASE_TRY(cli_record_check(upgrade->cli, &upgrade->record));
     unit = cli_survey_find(&upgrade->survey, roll->replaced->name);
     if (!unit || cli_unit_runs(unit, roll->version))
@@ -208,7 +209,7 @@ static CH_WAITS struct base_status unit_replace(struct roll *roll, const struct 
     struct cli_upgrade *upgrade = roll->upgrade;
     struct cli *cli = upgrade->cli;
     struct replaced *one = BASE_NEW(&cli->arena, struct replaced);
-    int watch_s = roll->back ? 0 : upgrade->watch_s;
+    ch_time watch = roll->back ? 0 : upgrade->watch;
     ch_time began = ch_now(cli->env);
 
     BASE_TRY(cli_record_check(cli, &upgrade->record));
@@ -218,7 +219,7 @@ static CH_WAITS struct base_status unit_replace(struct roll *roll, const struct 
     *one = (struct replaced){ base_arena_strdup(&cli->arena, unit->name), roll->replaced };
     roll->replaced = one;
     upgrade->last = one->name;
-    BASE_TRY(unit->task ? task_replace(roll, unit, watch_s) : machine_replace(roll, unit, watch_s));
+    BASE_TRY(unit->task ? task_replace(roll, unit, watch) : machine_replace(roll, unit, watch));
     printf("%s runs %s (%.1f s)\n", one->name, roll->version,
            (double)(ch_now(cli->env) - began) / (double)CH_S);
     return BASE_STATUS_OK;

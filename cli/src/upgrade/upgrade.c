@@ -65,8 +65,8 @@ static void summary_print(struct cli_upgrade *upgrade)
     }
     printf("version %s, feature level %u", *version ? version : "?", upgrade->record.level);
     if (others)
-        printf("; %zu of %zu machines and tasks run another version (strata upgrade status)",
-               others, survey->count);
+        printf("; %zu of %zu machines and tasks %s another version (strata upgrade status)", others,
+               survey->count, others == 1 ? "runs" : "run");
     else if (*upgrade->record.next)
         printf("; strata upgrade finish keeps it, strata upgrade rollback returns to %s",
                upgrade->record.settled);
@@ -261,7 +261,7 @@ static CH_WAITS int upgrade_start(struct cli *cli, const struct cli_args *args)
     struct cli_upgrade upgrade = roll_begin(cli, args);
     struct base_status status = look(&upgrade);
 
-    upgrade.watch_s = (int)cli_number(args, "--watch", WATCH_S);
+    upgrade.watch = cli_duration_ns(args, "--watch", WATCH_S * CH_S);
     return upgrade_end(&upgrade, base_failed(status) ? status : forward(&upgrade, args->words[0]));
 }
 

@@ -10,7 +10,7 @@ struct cli_upgrade {
     struct cli_record record;
     struct cli_survey survey; /* the latest */
     int patience_s;           /* how long the cell may take to be well again */
-    int watch_s;              /* how long it must stay well after each unit */
+    ch_time watch;            /* how long it must stay well after each unit */
     bool force;               /* go on when the patience is over */
     bool stays_ill;           /* it was over once, so later steps wait less */
     const char *last;         /* the unit that was replaced last, or NULL */

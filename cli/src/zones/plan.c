@@ -210,8 +210,8 @@ static CH_WAITS const char *number_missing(const struct change *change)
     if (base_status_drop(plan_read(change->cli, &fresh)) != BASE_OK)
         return "no clustermaster answers";
     if (now.servers != change->plan.servers_wanted || (fresh.chosen && now.tasks != now.servers))
-        return base_arena_printf(&change->cli->arena, "%u txservers run, and the shards use %u",
-                                 now.tasks, now.servers);
+        return base_arena_printf(&change->cli->arena, "%u %s, and the shards use %u", now.tasks,
+                                 now.tasks == 1 ? "txserver runs" : "txservers run", now.servers);
     return moves_missing(change);
 }
 
@@ -278,10 +278,11 @@ struct base_status cli_shards_spread(struct cli *cli, unsigned servers)
     if (servers < TXN_PLAN_MEMBERS || servers > TXN_PLAN_SERVERS_MAX ||
         servers > cli->cell.machine_count)
         return base_status_make(BASE_INVALID_ARGUMENT,
-                                "%u txservers: a zone can have %d to %d, each on a machine of its "
-                                "own, and this one has %zu machines",
-                                servers, TXN_PLAN_MEMBERS, TXN_PLAN_SERVERS_MAX,
-                                cli->cell.machine_count);
+                                "%s: a zone can have %d to %d, each on a machine of its "
+                                "own, and this one has %s",
+                                cli_counted(&cli->arena, servers, "txservers"), TXN_PLAN_MEMBERS,
+                                TXN_PLAN_SERVERS_MAX,
+                                cli_counted(&cli->arena, cli->cell.machine_count, "machines"));
     BASE_TRY(change_begin(cli, &change));
     BASE_TRY(size_check(change.shards, servers));
     change.plan.servers_wanted = servers;
@@ -414,9 +415,9 @@ struct base_status cli_shards_scale_check(struct cli *cli, uint32_t now, uint32_
         (change.plan.servers ? next > now : (next < now || next <= TXN_PLAN_MEMBERS)))
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
-                            "refused: txserver would have %u tasks instead of %u; strata shards "
+                            "refused: txserver would have %s instead of %u; strata shards "
                             "servers N changes their number, and moves the shards",
-                            next, now);
+                            cli_counted(&cli->arena, next, "tasks"), now);
 }
 
 /* Whether the target answers with a log of the shard, and not from this zone's `machine`. */

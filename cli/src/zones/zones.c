@@ -254,7 +254,8 @@ int cli_zones_down(struct cli *cli, bool at_once)
     good = cli_wait_gone(cli, NULL, "relay", RELAY_STOP_MS) && good;
     ch_file_close(lock);
     if (good)
-        printf("%zu zones are down; their data stays in %s\n", system.count, cli->dir);
+        printf("%zu %s data stays in %s\n", system.count,
+               system.count == 1 ? "zone is down; its" : "zones are down; their", cli->dir);
     return good ? CLI_OK : CLI_FAILED;
 }
 
@@ -469,7 +470,7 @@ int cli_zones_up(struct cli *cli, const struct cli_args *args)
     if (!good)
         return CLI_FAILED;
     copies_wait(&system, cli_has(args, "--witness"));
-    printf("%zu zones are up (%.1f s)\n", system.count,
+    printf("%zu %s up (%.1f s)\n", system.count, system.count == 1 ? "zone is" : "zones are",
            (double)(ch_now(cli->env) - began) / (double)CH_S);
     return zones_list(cli, args);
 }

@@ -398,6 +398,8 @@ static int32_t machine_pick(struct pass *pass, const struct clu_view_job *job, c
     }
     if (count == 0)
         *reason = "waits: the cluster has no machine yet";
+    else if (count == 1)
+        *reason = "waits: the only machine does not fit";
     else
         *reason = base_arena_printf(pass->arena, "waits: none of %zu machines fits", count);
     for (int i = 1; i < OBSTACLES; i++)

@@ -85,8 +85,9 @@ static void task_judge(struct verdict *v, const task_proto *task)
         task->state != TASK(PENDING) && task->state != TASK(LOST) && task->state != TASK(AWAY);
     const char *cause = !placed ? (task->reason.len ? STR(v, task->reason) : "it has no machine")
                         : task->state == TASK(RUNNING) ? "it does not pass its health check"
-                        : task->last_exit.len ? TEXT(v, "last exit: %s (%" PRIu32 " restarts)",
-                                                     STR(v, task->last_exit), task->restarts)
+                        : task->last_exit.len ? TEXT(v, "last exit: %s (%" PRIu32 " restart%s)",
+                                                     STR(v, task->last_exit), task->restarts,
+                                                     task->restarts == 1 ? "" : "s")
                                               : "it is starting";
 
     SAY(v, "task_down", task->state == TASK(AWAY) ? NOTE : CRITICAL, name,
@@ -160,7 +161,7 @@ static void blocks_judge(struct verdict *v, const console_blocks *blocks)
 
     if (lost && blocks->at_risk_ms >= REPORTS_DUE_MS)
         SAY(v, "blocks_unreadable", CRITICAL, v->seen->cell,
-            TEXT(v, "%" PRIu64 " blocks cannot be read", lost),
+            TEXT(v, "%" PRIu64 " block%s cannot be read", lost, lost == 1 ? "" : "s"),
             "the running blockservers have no intact replica, and too few erasure-coded parts",
             "strata ps blockserver", "machines");
     else if (blocks->bytes_at_risk)

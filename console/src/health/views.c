@@ -20,7 +20,9 @@ static void view_judge(struct verdict *v, const CONSOLE_PB(View) * view)
             "strata metrics strata_tablet_view_lag_milliseconds --by process", PAGE);
     else if (view->filling)
         SAY(v, "view_filling", NOTE, name, TEXT(v, "view %s is being filled", name),
-            TEXT(v, "%.0f rows are done", view->filled_rows), COMMAND, PAGE);
+            TEXT(v, "%.0f %s done", view->filled_rows,
+                 view->filled_rows == 1 ? "row is" : "rows are"),
+            COMMAND, PAGE);
     if (view->failed_rows > 0)
         SAY(v, "view_rows_failed", NOTE, name,
             TEXT(v, "view %s leaves out %.0f row%s", name, view->failed_rows,

@@ -95,7 +95,9 @@ static void build_judge(struct verdict *v, const build_proto *build)
             .under = full_disk_behind(v, build->reason, obstacle));
     else
         SAY(v, "index_building", NOTE, project, TEXT(v, "%s is being built", index),
-            TEXT(v, "%" PRIu64 " entities are done", build->entities), command, "data/indexes");
+            TEXT(v, "%" PRIu64 " %s done", build->entities,
+                 build->entities == 1 ? "entity is" : "entities are"),
+            command, "data/indexes");
 }
 
 static void backups_judge(struct verdict *v)

@@ -73,10 +73,10 @@ async function catchingUp(from, to) {
   await check('a new table is copied, and changes from before its stream are not lost', async () => {
     await from.call('CreateTable', { parent: instanceOf('busy'), tableId: 'late', table: { columnFamilies } });
     await mutate(from, late, [['a', add('sum', 1)]]);
-    assert.match(await copy.run(0, '--catch-up'), /copying the table late[^]*1 rows written/);
+    assert.match(await copy.run(0, '--catch-up'), /copying the table late[^]*1 row written/);
     await mutate(from, late, [['a', add('sum', 1)]]);
     await from.call('UpdateTable', { table: { name: late, changeStreamConfig }, updateMask: { paths: ['change_stream_config'] } });
-    assert.match(await copy.run(0, '--catch-up'), /1 rows written/);
+    assert.match(await copy.run(0, '--catch-up'), /1 row written/);
     await copy.run(0, '--verify');
   });
 }

@@ -99,7 +99,7 @@ script(async () => {
   });
   await check("the way back brings the cluster's writes", async () => {
     await write(strata, 20, 'from Strata');
-    assert.match(await run(back), /1 entities written, 1 deleted[^]*1 rows written, 1 deleted/);
+    assert.match(await run(back), /1 entity written, 1 deleted[^]*1 row written, 1 deleted/);
     await has(google, 20, 'from Strata');
     for (const api of ['datastore', 'bigtable']) {
       await copier(api, strata, google, 'shop').run(0, '--check', '--overwrite'); // Its trial writes must leave nothing in an emulator either.

@@ -41,7 +41,7 @@ module.exports = async (from, to) => {
   await check("Google's three hosts are reached through the proxy, and the cluster directly", async () => {
     const names = { '-admin': 'admin.stand-in.test', '': 'data.stand-in.test', '-token-url': 'token.stand-in.test' };
     asked.clear();
-    assert.match(await copy(0, names), /1 entities written/);
+    assert.match(await copy(0, names), /1 entity written/);
     assert.deepStrictEqual([...asked].sort(), Object.values(names));
   });
 };

@@ -59,7 +59,7 @@ async function changeStreams(from, to, source) {
   await check('a change stream that does not reach back is replaced by a comparison', async () => {
     await mutate(from, events, [['late', setCell('cf', 'a', 'b')]]);
     source.streamsBeginS = Infinity;
-    assert.match(await copy.run(0, ...single, '--catch-up'), /all of it is compared[^]*1 rows written/);
+    assert.match(await copy.run(0, ...single, '--catch-up'), /all of it is compared[^]*1 row written/);
   });
 }
 
@@ -88,7 +88,7 @@ async function writingToGoogle(from, to, target) {
     await commit(from, 'back', tasks(1));
     for (const fields of [[ascending('a')], [ascending('a'), descending('b')], [ascending('b'), ascending('c')]])
       await from.call('CreateIndex', { parent: `${kindsOf('back')}/Task`, index: { ...DATASTORE_INDEX, fields } });
-    assert.match(await copy.run(0), /note: the index Task\(a\) does not carry over: .*not necessary[^]*1 entities written/);
+    assert.match(await copy.run(0), /note: the index Task\(a\) does not carry over: .*not necessary[^]*1 entity written/);
     assert.deepStrictEqual(differences(await copy.run(1, '--verify')).filter(line => !line.startsWith('not ready')), ['only in the source: the index Task(a)']);
   });
 }
@@ -149,7 +149,7 @@ async function leavingOut(from, to, source) {
   Object.assign(source, { indexes: [...omitted, ...copied], kinds: ['__BlobInfo__', '__Stat_Total__'] });
 
   await check('each index is copied or named, and --verify names all that it has not compared', async () => {
-    hasAll(await copy.run(0), '1 entities written', 'note: the reserved kind __BlobInfo__', 'note: the single-field index settings of Task(notes)',
+    hasAll(await copy.run(0), '1 entity written', 'note: the reserved kind __BlobInfo__', 'note: the single-field index settings of Task(notes)',
       ...omitted.map(each => `note: the index ${kindOf(each)}(`));
     assert.deepStrictEqual((await to.call('ListIndexes', { parent: `${kindsOf('odd')}/-` })).indexes.map(kindOf).sort(), copied.map(kindOf).sort());
     await to.call('CreateIndex', { parent: `${kindsOf('odd')}/Own`, index: { ...DATASTORE_INDEX, fields: many(2) } });

@@ -42,7 +42,7 @@ shows "strata upgrade rollback returns to $old" upgrade "$new" --watch 0
 "$strata" down --kill && "$strata" up --machines 2 || fail "the reboot"
 for process in init clusteragent clustermaster; do soon "$process m1 9.1.0" "$strata" upgrade status; done
 
-shows '1 of 2 machines and tasks run another version' status
+shows '1 of 2 machines and tasks runs another version' status
 refuses 'machine m2 does not run 9.1.0 yet' finish
 shows 'machine m2 runs 9.1.0' upgrade "$new" --watch 0
 "$strata" machine stop m2 -9

@@ -9,6 +9,6 @@ export STRATA_DIR=$dir/cell
 
 "$(dirname "$0")/../../support/other-version" "$(dirname "$strata")/.." "$dir/new" 9.1.0 --slow clustermaster || exit 1
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || exit 1
-shows 'strata upgrade finish keeps it' upgrade "$dir/new/bin" --watch 0
+shows 'strata upgrade finish keeps it' upgrade "$dir/new/bin" --watch 50ms
 grep -q 'lost its lock' "$STRATA_DIR"/machines/m1/agent/logs/tablet*.log || fail 'no task has lost its lease'
 exit "$failed"

@@ -14,6 +14,7 @@ export STRATA_JOBS_DIR=$dir/jobs
 "$strata" up --zones 2 --machines 1 --zone-delay 5ms --datastore-port 0 --bigtable-port 0 || { echo "no zones"; exit 1; }
 shows 'zone-b data up 1 127.0.1.1:' zones
 shows 'from zone to zone: 5 ms' zones
+shows '"zone": "zone-b", "kind": "data", "state": "up", "machines": 1, "machinesOn": 1,' zones --json
 shows 'export BIGTABLE_EMULATOR_HOST=127.0.0.1:' env
 shows 'export BIGTABLE_EMULATOR_HOST=127.0.1.1:' env --zone zone-b
 shows 'cluster zone-b in' status

@@ -70,12 +70,31 @@ Test(args, values_have_types_and_ranges)
     refused("volume create v --copies=", "from 1 to 5");
     refused("volume create v --copies 99999999999999999999", "from 1 to 5");
     refused("volume create v --timeout 61m", "must be a duration from 1s to 1h");
-    refused("volume create v --timeout 1500ms", "must be a duration");
+    refused("volume create v --timeout 0ms", "must be a duration");
+    refused("volume create v --timeout 3600001ms", "must be a duration");
+    refused("volume create v --timeout 18446744074", "must be a duration");
     refused("volume create v --timeout -1", "must be a duration");
     refused("volume create v --size 1023", "must be a size of at least 1KiB");
     refused("volume create v --size 5MB", "must be a size");
     refused("volume create v --kind fas", "must be one of fast|cheap");
     refused("volume create v --kind 'fast|cheap'", "must be one of");
+}
+
+static int64_t ns_of(const char *text)
+{
+    const char *line = base_arena_printf(&arena, "volume create v --timeout %s", text);
+
+    return cli_duration_ns(accepted(line, "volume create"), "--timeout", -1);
+}
+
+Test(args, a_duration_may_have_a_part_of_a_second)
+{
+    cr_assert_eq(ns_of("500ms"), 500000000);
+    cr_assert_eq(ns_of("0.5"), 500000000);
+    cr_assert_eq(ns_of("2"), 2000000000);
+    cr_assert_eq(value_of("--timeout", "500ms"), 1);
+    cr_assert_eq(value_of("--timeout", "1500ms"), 2);
+    cr_assert_eq(cli_duration_ns(accepted("volume create v", "volume create"), "--timeout", 7), 7);
 }
 
 Test(args, a_flag_that_is_not_given_has_its_fallback)

@@ -168,3 +168,93 @@ Test(commands, flags_are_unambiguous)
             flag_check(*at, i);
     cr_assert_eq(findings, 0);
 }
+
+static bool declares(const struct cli_command *command, const char *name)
+{
+    return cli_takes(&(struct cli_args){ command }, name);
+}
+
+/* tests/process/cli/commands.js runs each command that takes --json. A log and an admin page are
+ * printed as their process wrote them. */
+Test(commands, whatever_lists_or_shows_takes_json)
+{
+    for (const struct cli_command **at = all(); *at; at++) {
+        const struct cli_command *command = *at;
+        bool shows = !strncmp(command->about, "List", 4) || !strncmp(command->about, "Show", 4);
+
+        if (shows && cli_is_runnable(command) && strcmp(command->name, "logs") != 0 &&
+            strcmp(command->name, "page") != 0)
+            expect(declares(command, "--json"), command->name, "does not take --json");
+    }
+    cr_assert_eq(findings, 0);
+    cr_assert(strstr(outcome("machine cordon m2 --json"), "unknown flag --json"));
+}
+
+static const char *database_of(const char *flags)
+{
+    struct parsed parsed = parse(cli_commands, base_arena_printf(&arena, "get K/1 %s", flags));
+
+    if (!parsed.good)
+        return parsed.said;
+    struct cli_database_name name = cli_database_named(&parsed.args, &arena);
+
+    return base_arena_printf(&arena, "%s %s", name.project ?: "-", name.id ?: "-");
+}
+
+Test(commands, a_database_has_three_forms)
+{
+    static const char *const cases[][2] = {
+        { "", "- -" },
+        { "--project p", "p -" },
+        { "--database d", "- d" },
+        { "--database (default)", "- (default)" },
+        { "--database d --project p", "p d" },
+        { "--database p/d", "p d" },
+        { "--database p/d --project p", "p d" },
+        { "--database projects/d", "projects d" },
+        { "--database projects/p/databases/(default)", "p (default)" },
+        { "--database p/", "- p/" },
+        { "--database /d", "- /d" },
+        { "--database projects/p/tables/d", "- projects/p/tables/d" },
+        { "--database projects/p/databases/d/e", "- projects/p/databases/d/e" },
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        expect(strcmp(database_of(cases[i][0]), cases[i][1]) == 0, cases[i][0],
+               database_of(cases[i][0]));
+    for (const struct cli_command **at = all(); *at; at++)
+        expect(!declares(*at, "--database") || declares(*at, "--project"), (*at)->name,
+               "lacks --project");
+    cr_assert_eq(findings, 0);
+    cr_assert(strstr(database_of("--database p/d --project q"), "is not in the project q"));
+    cr_assert_str_eq(outcome("copy datastore --from a:1 --to b:1 --database p/d"),
+                     "copy datastore");
+    cr_assert(strstr(outcome("copy datastore --from a:1 --to b:1 --database d"),
+                     "--project is required"));
+}
+
+Test(commands, words_of_other_tools_lead_to_the_command)
+{
+    static const char *const cases[][2] = {
+        { "start", "up" },
+        { "stop", "down" },
+        { "query x", "gql" },
+        { "nodes", "machine list" },
+        { "rm K/1", "delete" },
+        { "createtable t", "table create" },
+        { "projects", "project" },
+        { "job describe j", "job show" },
+        { "job stop j", "job kill" },
+        { "table ls", "table list" },
+        { "table delete t", "table discard" },
+        { "database drop d", "database delete" },
+        { "index create f", "index load" },
+        { "machine add", "machine token" },
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        expect(strstr(outcome(cases[i][0]),
+                      base_arena_printf(&arena, "Did you mean \"strata %s\"?", cases[i][1])),
+               cases[i][0], outcome(cases[i][0]));
+    cr_assert_eq(findings, 0);
+}

@@ -121,6 +121,40 @@ Test(table, columns_fit_the_escaped_text)
                         "Zürich      2\n");
 }
 
+Test(table, json_has_typed_values_and_the_table_has_only_its_own_columns)
+{
+    static const struct cli_table_column columns[] = { { "NAME", "name" },
+                                                       { "SIZE" },
+                                                       { NULL, "bytes", CLI_JSON_AS_NUMBER },
+                                                       { "ON", "on", CLI_JSON_AS_BOOLEAN },
+                                                       { NULL, "tags", CLI_JSON_AS_JSON },
+                                                       { 0 } };
+    struct cli_table table = cli_table_of(&arena, columns);
+
+    same(cli_json_keep(&arena, cli_table_json(&table)), "[]");
+    cli_table_row(&table, (const char *[]){ "a\nb", "1.0 KiB", "1024", cli_yes_no(true), "[1]" });
+    cli_table_row(&table, (const char *[]){ "\xff", NULL, NULL, cli_yes_no(false), NULL });
+    same(cli_json_keep(&arena, cli_table_json(&table)),
+         "[{\"name\": \"a\\nb\", \"bytes\": 1024, \"on\": true, \"tags\": [1]}, "
+         "{\"name\": \"\\\\xff\", \"bytes\": null, \"on\": false, \"tags\": null}]");
+    stderr_take(0);
+    cli_table_print(&table, stderr);
+    same(stderr_text(), "NAME  SIZE     ON\n"
+                        "a\\nb  1.0 KiB  yes\n"
+                        "\\xff  -        no\n");
+}
+
+Test(words, only_one_thing_is_singular)
+{
+    same(cli_counted(&arena, 0, "machines"), "0 machines");
+    same(cli_counted(&arena, 1, "machines"), "1 machine");
+    same(cli_counted(&arena, 1, "entities"), "1 entity");
+    same(cli_counted(&arena, 1, "indexes"), "1 index");
+    same(cli_counted(&arena, 1, "newer files"), "1 newer file");
+    same(cli_counted(&arena, 21, "entities"), "21 entities");
+    same(cli_counted(&arena, 1, ""), "1 ");
+}
+
 Test(progress, the_text_has_total_rate_and_time_left)
 {
     struct cli_progress rows = { .unit = "rows" }, bytes = { 0 };
@@ -131,6 +165,7 @@ Test(progress, the_text_has_total_rate_and_time_left)
     same(cli_progress_text(&rows, 400, 400, 10, &arena), "400 of 400 rows, 40/s");
     same(cli_progress_text(&rows, 0, 400, 0, &arena), "0 of 400 rows");
     same(cli_progress_text(&rows, 100, 0, 10, &arena), "100 rows, 10/s");
+    same(cli_progress_text(&rows, 1, 0, 1, &arena), "1 row, 1/s");
     same(cli_progress_text(&rows, 500, 400, 10, &arena), "500 rows, 50/s");
     same(cli_progress_text(&bytes, 3 << 20, 6 << 20, 2, &arena),
          "3.0 MiB of 6.0 MiB, 1.5 MiB/s, 2 s left");

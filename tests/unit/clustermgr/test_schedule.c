@@ -274,7 +274,7 @@ Test(schedule, a_cordoned_machine_gets_nothing_new)
     schedule(cell);
     cr_assert_eq(kinds(cell, CLU_PLACE), 0);
     cr_assert_str_eq(cell->plan.decisions[0].reason,
-                     "waits: none of 1 machines fits, 1 closed to new tasks");
+                     "waits: the only machine does not fit, 1 closed to new tasks");
     machine_add(cell, "a", 1000);
     schedule(cell);
     apply(cell);
