@@ -305,69 +305,46 @@ static int flag_take(struct parser *p, char *text, const char *next)
     return 1 + takes_next;
 }
 
-/* Words that people know from other tools, each with the command or the verb that does it here. */
-static const char *const synonyms[][2] = {
-    { "start", "up" },
-    { "run", "up" },
-    { "serve", "up" },
-    { "launch", "up" },
-    { "restart", "down" },
-    { "stop", "down" },
-    { "shutdown", "down" },
-    { "halt", "down" },
-    { "health", "status" },
-    { "info", "status" },
-    { "top", "hot" },
-    { "tail", "logs" },
-    { "ui", "console" },
-    { "web", "console" },
-    { "dashboard", "console" },
-    { "query", "gql" },
-    { "select", "gql" },
-    { "lookup", "get" },
-    { "read", "get" },
-    { "insert", "put" },
-    { "upsert", "put" },
-    { "write", "put" },
-    { "dump", "export" },
-    { "load", "import" },
-    { "migrate", "copy" },
-    { "config", "setting" },
-    { "login", "context join" },
-    { "node", "machine list" },
-    { "nodes", "machine list" },
-    { "tasks", "ps" },
-    { "db", "database" },
-    { "createtable", "table create" },
-    { "ls", "table list" },
-    { "ls", "list" },
-    { "rm", "delete" },
-    { "remove", "delete" },
-    { "drop", "delete" },
-    { "drop", "discard" },
-    { "delete", "discard" },
-    { "delete", "kill" },
-    { "stop", "kill" },
-    { "delete", "forget" },
-    { "remove", "forget" },
-    { "describe", "show" },
-    { "get", "show" },
-    { "info", "show" },
-    { "status", "show" },
-    { "add", "create" },
-    { "new", "create" },
-    { "create", "submit" },
-    { "start", "submit" },
-    { "run", "submit" },
-    { "create", "load" },
-    { "add", "token" },
+/* Words that people know from other tools, with the command or the verb that does it here. */
+struct synonym {
+    const char *typed, *meant;
+};
+static const struct synonym command_synonyms[] = {
+    { "start", "up" },           { "run", "up" },
+    { "serve", "up" },           { "launch", "up" },
+    { "stop", "down" },          { "shutdown", "down" },
+    { "halt", "down" },          { "health", "status" },
+    { "info", "status" },        { "top", "hot" },
+    { "tail", "logs" },          { "ui", "console" },
+    { "web", "console" },        { "dashboard", "console" },
+    { "query", "gql" },          { "select", "gql" },
+    { "lookup", "get" },         { "read", "get" },
+    { "insert", "put" },         { "upsert", "put" },
+    { "write", "put" },          { "rm", "delete" },
+    { "dump", "export" },        { "migrate", "copy" },
+    { "config", "setting" },     { "login", "context join" },
+    { "nodes", "machine list" }, { "tasks", "ps" },
+    { "db", "database" },        { "createtable", "table create" },
+    { "ls", "table list" },      { 0 },
+};
+static const struct synonym verb_synonyms[] = {
+    { "ls", "list" },       { "rm", "delete" },
+    { "remove", "delete" }, { "drop", "delete" },
+    { "drop", "discard" },  { "delete", "discard" },
+    { "delete", "kill" },   { "stop", "kill" },
+    { "delete", "forget" }, { "remove", "forget" },
+    { "describe", "show" }, { "get", "show" },
+    { "info", "show" },     { "status", "show" },
+    { "add", "create" },    { "new", "create" },
+    { "create", "submit" }, { "start", "submit" },
+    { "run", "submit" },    { "create", "load" },
+    { "add", "token" },     { 0 },
 };
 
-/* `last_word` is the name of a command, or under a noun its verb. */
-static bool is_synonym(const char *typed, const char *last_word)
+static bool is_synonym(const struct synonym *list, const char *typed, const char *meant)
 {
-    for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++)
-        if (strcmp(synonyms[i][0], typed) == 0 && strcmp(synonyms[i][1], last_word) == 0)
+    for (; list->typed; list++)
+        if (strcmp(list->typed, typed) == 0 && strcmp(list->meant, meant) == 0)
             return true;
     return false;
 }
@@ -380,7 +357,8 @@ static bool command_unknown(const struct parser *p)
         const struct cli_command *command = p->all[i];
         const char *last_word = p->noun ? cli_verb_of(command, p->noun) : command->name;
 
-        if (last_word && is_synonym(s.typed, last_word)) {
+        if (last_word &&
+            is_synonym(p->noun ? verb_synonyms : command_synonyms, s.typed, last_word)) {
             s.best = command->name;
             break;
         }

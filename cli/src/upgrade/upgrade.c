@@ -133,6 +133,7 @@ static void processes_print(struct cli_upgrade *upgrade)
                                                        { 0 } };
     struct cli *cli = upgrade->cli;
     struct cli_table table = cli_table_of(&cli->arena, columns);
+    const char *version = version_wanted(upgrade);
 
     for (size_t i = 0; i < upgrade->survey.count; i++) {
         const struct cli_unit *unit = &upgrade->survey.units[i];
@@ -144,10 +145,10 @@ static void processes_print(struct cli_upgrade *upgrade)
             process_put(cli, &table, "clustermaster", unit, unit->master);
     }
     if (cli->json)
-        cli_json_show(json_pack("{so sI sb so}", "version", cli_json_text(version_wanted(upgrade)),
-                                "level", (json_int_t)upgrade->record.level, "unfinished",
-                                *upgrade->record.next != '\0', "processes",
-                                cli_table_json(&table)));
+        cli_json_show(
+            json_pack("{so sI sb so}", "version", cli_json_text(*version ? version : NULL), "level",
+                      (json_int_t)upgrade->record.level, "unfinished",
+                      *upgrade->record.next != '\0', "processes", cli_table_json(&table)));
     else
         cli_table_print(&table, stdout);
 }

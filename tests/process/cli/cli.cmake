@@ -21,6 +21,8 @@ if(TARGET strata AND TARGET clustermaster)
   endforeach()
   strata_check(process_cli_recover_shard COMMAND ${CMAKE_CURRENT_LIST_DIR}/recover_shard.sh $<TARGET_FILE:strata>
     NEEDS programs LABEL client SLOW TIMEOUT 600)
+  strata_check(process_cli_commands COMMAND node ${CMAKE_CURRENT_LIST_DIR}/commands.js $<TARGET_FILE:strata> $<TARGET_FILE:command_lines>
+    NEEDS programs command_lines LABEL client TIMEOUT 300)
   cli_script(backups LAYER backup SLOW)
   cli_script(restores LAYER backup WAITS)
   cli_script(encrypted_backups LAYER backup SLOW)
