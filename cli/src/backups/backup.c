@@ -131,7 +131,7 @@ static void parts_note(struct backing *b, const bak_manifest *manifest)
     for (size_t i = 0; parts.typed && i < manifest->n_parts; i++)
         if (!manifest->parts[i]->table == !options->table)
             cli_nearest_offer(&parts, cli_str(b->cli, manifest->parts[i]->name));
-    if (parts.count && strcmp(parts.names[0], parts.typed) != 0)
+    if (parts.typed && parts.count && strcmp(parts.names[0], parts.typed) != 0)
         fprintf(stderr, "note: the backup has no %s. It has %s\n", parts.typed,
                 cli_nearest_text(&parts, b->arena));
 }

@@ -43,7 +43,8 @@ struct cli_flag {
 #define CLI_FLAG_YES { "--yes", CLI_SWITCH, NULL, "Do not ask for confirmation." }
 #define CLI_FLAG_PROJECT { "--project", CLI_TEXT, "ID", \
     "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata." }
-#define CLI_FLAG_DATABASE(about) "--database", CLI_TEXT, "DATABASE", about ": " CLI_DATABASE_FORMS "."
+#define CLI_FLAG_DATABASE(about) \
+    "--database", CLI_TEXT, "DATABASE", about ". Give " CLI_DATABASE_FORMS "."
 // clang-format on
 
 /* What main.c does before it calls a subcommand, and how its arguments are parsed. */

@@ -36,7 +36,7 @@ static struct base_status bound_parse(const struct order *order, const char *tex
     return BASE_STATUS_OK;
 }
 
-/* NULL: there is no bound. The range behind a hot group begins with that group and one more byte. */
+/* The range behind a hot group begins with that group and one more byte. NULL: no bound. */
 static const char *bound_text(struct base_arena *arena, struct base_bytes group)
 {
     const char *text = group.len ? base_bytes_show(arena, group, 200) : NULL;

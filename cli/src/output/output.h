@@ -73,7 +73,7 @@ const char *cli_yes_no(bool value);
 const char *cli_decimal(struct base_arena *arena, uint64_t number);
 /* "512 B", "1.5 MiB". */
 const char *cli_bytes_text(struct base_arena *arena, double bytes);
-/* `plural`, or for a count of 1 its singular. Its last word must end in a regular -s, -xes or -ies. */
+/* `plural`, or for a count of 1 its singular. It must end in a regular -s, -xes or -ies. */
 const char *cli_noun(struct base_arena *arena, uint64_t count, const char *plural);
 /* "2 entities", "1 entity". */
 const char *cli_counted(struct base_arena *arena, uint64_t count, const char *plural);
