@@ -422,6 +422,8 @@ static CH_WAITS int create_run(struct cli *cli, const struct cli_args *args)
         instance = parts[3];
         id = parts[5];
     }
+    if (strcmp(project, "-") == 0 || (instance && strcmp(instance, "-") == 0))
+        return cli_usage(args, "\"-\" stands for all projects or instances; name one");
     struct base_status status = qry_check_scope(&(struct qry_scope){ base_bytes_str(project) });
 
     return cli_exit(cli, base_failed(status) ? status : create(cli, args, project, instance, id));

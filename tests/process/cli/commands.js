@@ -137,6 +137,7 @@ function tables() {
   assert.deepEqual([table.families.sort(), table.tablets], [['log', 'totals'], 3]);
   assert.deepEqual(json('table tablets events').tablets.map((tablet) => tablet.startRow), ['', 'g', 'p']);
   assert.deepEqual(jsonLines('sql', 'SELECT _key FROM events'), []);
+  refused(2, /stands for all projects/, 'table create events --project -');
   refused(1, /already exists/i, 'table create events --families log');
   refused(1, /family log: maxversions must be/, 'table create other --families log:maxversions=0');
   refused(1, /the table ID "a\/b" must be/, 'table create a/b');
