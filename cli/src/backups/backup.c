@@ -23,6 +23,7 @@ struct backing {
     const char *target, *name; /* name: of the backup */
     const char *at, *turn;     /* as they were typed; turn: "on" or "off" */
     const char *mark;          /* in the names: this restore or clone has begun, and is not over */
+    const char *default_project; /* of --database, if the command line names none */
     struct bak_restore options;
     struct bak_progress progress;
     struct cli_progress bar;
@@ -44,7 +45,8 @@ static void tell(void *self, const struct bak_progress *progress)
     char note[80];
 
     b->progress = *progress;
-    snprintf(note, sizeof(note), "%" PRIu64 " rows%s", progress->rows,
+    snprintf(note, sizeof(note), "%" PRIu64 " %s%s", progress->rows,
+             progress->rows == 1 ? "row" : "rows",
              b->estimate >= progress->bytes ? "; the total is an estimate" : "");
     cli_progress_update(&b->bar, (double)progress->bytes,
                         (double)(progress->total_bytes ? progress->total_bytes : b->estimate),
@@ -63,8 +65,8 @@ static void done(struct backing *b, const char *what)
                ", \"seconds\": %.3f}\n",
                b->name, p->rows, p->bytes, p->chunks, p->new_chunks, p->new_bytes, seconds);
     else
-        printf("%s %s: %" PRIu64 " rows, %.1f MiB in %.1f s\n", what, b->name, p->rows,
-               mib(p->bytes), seconds);
+        printf("%s %s: %s, %.1f MiB in %.1f s\n", what, b->name,
+               cli_counted(b->arena, p->rows, "rows"), mib(p->bytes), seconds);
 }
 
 /* ---- subcommands ---- */
@@ -129,7 +131,7 @@ static void parts_note(struct backing *b, const bak_manifest *manifest)
     for (size_t i = 0; parts.typed && i < manifest->n_parts; i++)
         if (!manifest->parts[i]->table == !options->table)
             cli_nearest_offer(&parts, cli_str(b->cli, manifest->parts[i]->name));
-    if (parts.count && strcmp(parts.names[0], parts.typed) != 0)
+    if (parts.typed && parts.count && strcmp(parts.names[0], parts.typed) != 0)
         fprintf(stderr, "note: the backup has no %s. It has %s\n", parts.typed,
                 cli_nearest_text(&parts, b->arena));
 }
@@ -187,7 +189,10 @@ static CH_WAITS struct base_status abandon(struct backing *b)
         return base_status_make(BASE_CANCELLED, "nothing has changed");
     BASE_TRY(bak_abandon(b->cli->env, &b->cell, options));
     cli_progress_clear();
-    printf("backups include %s again\n", part);
+    if (b->json)
+        cli_json_show(json_pack("{so}", "abandoned", cli_json_text(part)));
+    else
+        printf("backups include %s again\n", part);
     return BASE_STATUS_OK;
 }
 
@@ -196,21 +201,31 @@ static CH_WAITS struct base_status delete (struct backing *b)
     bool kept;
 
     BASE_TRY(bak_delete(b->store, b->name, &kept));
-    printf("deleted %s%s\n", b->name,
-           kept ? "; its chunks stay, because a backup is being made: the next delete removes them"
-                : "");
+    if (b->json)
+        cli_json_show(json_pack("{so sb}", "backup", cli_json_text(b->name), "chunksKept", kept));
+    else
+        printf(
+            "deleted %s%s\n", b->name,
+            kept ? "; its chunks stay, because a backup is being made: the next delete removes them"
+                 : "");
     return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status list(struct backing *b)
 {
-    static const char *const heads[] = { "BACKUP", "PART", "ROWS", "MIB", "AS OF" };
-    struct cli_table table;
+    static const struct cli_table_column columns[] = { { "BACKUP", "backup" },
+                                                       { "PART", "part" },
+                                                       { "ROWS", "rows", CLI_JSON_AS_NUMBER },
+                                                       { "MIB" },
+                                                       { NULL, "bytes", CLI_JSON_AS_NUMBER },
+                                                       { "AS OF" },
+                                                       { NULL, "asOf" },
+                                                       { 0 } };
+    struct cli_table table = cli_table_of(b->arena, columns);
     char **names;
     size_t count, unread = 0;
 
     BASE_TRY(bak_list(b->store, b->arena, &names, &count));
-    cli_table_init(&table, b->arena, 5, heads);
     for (size_t i = 0; i < count; i++) {
         bak_manifest *manifest;
         struct base_status status = bak_manifest_read(b->store, names[i], b->arena, &manifest);
@@ -224,11 +239,14 @@ static CH_WAITS struct base_status list(struct backing *b)
         for (size_t k = 0; k < manifest->n_parts; k++) {
             const bak_part *part = manifest->parts[k];
             uint64_t at = part->timestamp ? part->timestamp : manifest->timestamp;
+            const char *as_of = part->table ? NULL : cli_time_text(b->cli, at);
             const char *cells[] = { names[i],
                                     base_bytes_show(b->arena, ch_bytes_of(part->name), 300),
                                     base_arena_printf(b->arena, "%" PRIu64, part->rows),
                                     base_arena_printf(b->arena, "%.1f", mib(part->bytes)),
-                                    part->table ? "" : cli_time_text(b->cli, at) };
+                                    cli_decimal(b->arena, part->bytes),
+                                    as_of ?: "",
+                                    as_of };
 
             cli_table_row(&table, cells);
         }
@@ -236,9 +254,9 @@ static CH_WAITS struct base_status list(struct backing *b)
         if (bak_is_damaged(manifest, NULL))
             BASE_TRY(warn_if_partial(b));
     }
-    cli_table_print(&table, stdout);
-    return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %zu backups cannot be read", unread,
-                                     count)
+    cli_table_show(&table, b->json, "backups");
+    return unread ? base_status_make(BASE_DATA_LOSS, "%zu of %s cannot be read", unread,
+                                     cli_counted(b->arena, count, "backups"))
                   : BASE_STATUS_OK;
 }
 
@@ -295,9 +313,14 @@ static CH_WAITS struct base_status history(struct backing *b)
                                    on ? TXN_RETENTION_WEEK_S : 0,
                                    ch_in(b->cli->env, CALL_S * CH_S)));
     BASE_TRY(ask_history(b, &kept));
-    printf("%s keeps old versions for %s, and can be read back to %s\n", database,
-           cli_period_text(b->cli, (int64_t)kept.retention_s),
-           cli_time_text(b->cli, kept.earliest));
+    if (b->json)
+        cli_json_show(json_pack("{so sI ss}", "database", cli_json_text(database),
+                                "retentionSeconds", (json_int_t)kept.retention_s, "earliestTime",
+                                cli_time_text(b->cli, kept.earliest)));
+    else
+        printf("%s keeps old versions for %s, and can be read back to %s\n", database,
+               cli_period_text(b->cli, (int64_t)kept.retention_s),
+               cli_time_text(b->cli, kept.earliest));
     return BASE_STATUS_OK;
 }
 
@@ -452,6 +475,9 @@ static CH_WAITS struct qry_origin origin_of(struct backing *b, const struct verb
         details = base_arena_printf(b->arena, "%s in %s", b->name, b->target);
     if (verb->run == restore && args->count == 1)
         more = base_arena_printf(b->arena, " %s", cli_shell_word(b->arena, b->name));
+    if (b->default_project) /* another shell may have another default */
+        more = base_arena_printf(b->arena, "%s --project %s", more,
+                                 cli_shell_word(b->arena, b->default_project));
     if (verb->run != create && !b->options.replace)
         more = base_arena_printf(b->arena, "%s --resume", more);
     return cli_origin(b->cli, verb->run == abandon ? NULL : args, details, more);
@@ -490,6 +516,32 @@ static const char *given(const struct cli_args *args, const char *name)
     return NULL;
 }
 
+/* The full name of a database that is in `project` unless `text` names another. A text that is
+ * NULL or malformed is returned as it is, and check_part refuses the latter. */
+static const char *full_name(struct base_arena *arena, const char *text, const char *project)
+{
+    struct cli_database_name name = cli_database_name_parse(text ?: "", arena);
+
+    if (!*name.id || strchr(name.id, '/'))
+        return text;
+    return base_arena_printf(arena, "projects/%s/databases/%s", name.project ?: project, name.id);
+}
+
+/* Returns the exit code. */
+static int names_take(struct backing *b, const struct cli_args *args)
+{
+    struct bak_options *options = &b->options.options;
+
+    if (!options->database) /* else a backup of everything would pass for one of a project */
+        return given(args, "--project") ? cli_usage(args, "--project needs --database") : CLI_OK;
+    const char *named = cli_database_named(args, b->arena).project, *project = cli_project(named);
+
+    b->default_project = named ? NULL : project;
+    options->database = full_name(b->arena, options->database, project);
+    b->options.as = full_name(b->arena, b->options.as, project);
+    return CLI_OK;
+}
+
 static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const struct verb *verb)
 {
     struct backing b = { .cli = cli,
@@ -523,6 +575,8 @@ static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const
     if ((b.options.as || verb->run == abandon) && !options->database && !options->table)
         return cli_usage(args, "%s needs --database or --table",
                          b.options.as ? "--as" : verb->name);
+    if (names_take(&b, args) != CLI_OK)
+        return CLI_USAGE;
     struct base_status status = run(&b, verb, args);
 
     /* A missing database has no history, so --at may be out of its range. */
@@ -586,12 +640,12 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
     return verb_run(cli, args, &(struct verb){ "clone", "cloning", "made", clone_database });
 }
 
-/* Released versions accept --rate, --resume, --json and --yes with every verb here. Each verb hides
+/* Released versions accept --rate, --resume and --yes with every verb here. Each verb hides
  * those that it ignores. CLI_SHARED_FLAGS would also ignore --at, which is unsafe. */
 // clang-format off
 #define HIDDEN_RATE { "--rate", CLI_TEXT, "SIZE" }
 #define HIDDEN(name) { name, CLI_SWITCH }
-#define DATABASE { "--database", CLI_TEXT, "NAME", "Only this database." }
+#define DATABASE { CLI_FLAG_DATABASE("Only this database") }, CLI_FLAG_PROJECT
 #define TABLE { "--table", CLI_TEXT, "NAME", "Only this table." }
 #define RESUME { "--resume", CLI_SWITCH, NULL, "Continue after an interruption." }
 #define REPLACE { "--replace", CLI_SWITCH, NULL, \
@@ -603,14 +657,15 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
 // clang-format on
 #define LIVE (CLI_CLUSTER | CLI_TIMED)
 
-static const struct cli_flag key_only[] = { CLI_FLAG_KEY,     HIDDEN_RATE,     HIDDEN("--resume"),
-                                            HIDDEN("--json"), HIDDEN("--yes"), { 0 } };
+static const struct cli_flag key_only[] = { CLI_FLAG_KEY,  HIDDEN_RATE,     HIDDEN("--resume"),
+                                            CLI_FLAG_JSON, HIDDEN("--yes"), { 0 } };
 
 const struct cli_command cli_backup_commands[] = {
     { "backup", NULL, "Back up and restore data, and recover it to a point in time",
       .details = "TARGET is a directory or s3://BUCKET/PREFIX. TIME is a time such as "
-                 "2026-12-24T18:30:00Z, or an age such as 90m. Databases and tables have their "
-                 "full names: projects/P/databases/D and projects/P/instances/I/tables/T." },
+                 "2026-12-24T18:30:00Z, or an age such as 90m. A table has its full name: "
+                 "projects/P/instances/I/tables/T. If --as gives only the ID of a database, it is "
+                 "in the project of --database." },
     { "backup create", "TARGET", "Back up the running cluster", "backup create /mnt/backups",
       create_run, LIVE | CLI_ANNOUNCED,
       CLI_FLAGS(DATABASE, TABLE, { "--at", CLI_TEXT, "TIME", "Read the database as of this time." },
@@ -629,20 +684,20 @@ const struct cli_command cli_backup_commands[] = {
     { "backup delete", "TARGET BACKUP", "Delete a backup",
       "backup delete /mnt/backups 2026-12-24T02-00-00-000Z-1f3a", delete_run, CLI_TIMED, key_only },
     { "backup history", "[on|off]", "Show or set a database's point-in-time recovery (7 days)",
-      "backup history on --database projects/shop/databases/main", history_run, LIVE,
-      CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The database.", .required = true }, CLI_FLAG_YES,
-                HIDDEN_RATE, HIDDEN("--resume"), HIDDEN("--json")) },
+      "backup history on --database shop/main", history_run, LIVE,
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The database"), .required = true }, CLI_FLAG_PROJECT,
+                CLI_FLAG_YES, HIDDEN_RATE, HIDDEN("--resume"), CLI_FLAG_JSON) },
     { "backup clone", NULL, "Copy a database as it was at an earlier time",
-      "backup clone --database projects/p/databases/a --at 90m --as projects/p/databases/b",
-      clone_run, LIVE | CLI_ANNOUNCED,
-      CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The database to read.", .required = true },
+      "backup clone --database shop/orders --at 90m --as old-orders", clone_run,
+      LIVE | CLI_ANNOUNCED,
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The database to read"), .required = true }, CLI_FLAG_PROJECT,
                 { "--at", CLI_TEXT, "TIME", "The point in time.", .required = true },
-                { "--as", CLI_TEXT, "NAME", "The new database.", .required = true }, RESUME,
+                { "--as", CLI_TEXT, "DATABASE", "The new database.", .required = true }, RESUME,
                 REPLACE, SKEW_YES, CLI_FLAG_RATE, CLI_FLAG_JSON) },
     { "backup abandon", NULL, "Give up an unfinished restore or clone, and keep what it wrote",
-      "backup abandon --database projects/p/databases/b", abandon_run, LIVE | CLI_ANNOUNCED,
-      CLI_FLAGS({ "--database", CLI_TEXT, "NAME", "The unfinished database." },
+      "backup abandon --database shop/old-orders", abandon_run, LIVE | CLI_ANNOUNCED,
+      CLI_FLAGS({ CLI_FLAG_DATABASE("The unfinished database") }, CLI_FLAG_PROJECT,
                 { "--table", CLI_TEXT, "NAME", "The unfinished table." }, CLI_FLAG_YES, HIDDEN_RATE,
-                HIDDEN("--resume"), HIDDEN("--json")) },
+                HIDDEN("--resume"), CLI_FLAG_JSON) },
     { 0 },
 };

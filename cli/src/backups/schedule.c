@@ -45,8 +45,32 @@ static void warn(struct cli *cli, const struct bak_plan *plan)
     size_t count = bak_warnings(plan, now_s(cli), &cli->arena, warnings);
 
     for (size_t i = 0; i < count; i++)
-        printf("%s: %s\n", warnings[i].text,
-               cli_one_line(&cli->arena, base_bytes_str(warnings[i].cause)));
+        fprintf(cli_remarks(cli), "%s: %s\n", warnings[i].text,
+                cli_one_line(&cli->arena, base_bytes_str(warnings[i].cause)));
+}
+
+static json_t *text_or_null(struct cli *cli, ProtobufCBinaryData text)
+{
+    return cli_json_text(text.len ? cli_str(cli, text) : NULL);
+}
+
+static json_t *schedule_json(struct cli *cli, const struct bak_plan *plan)
+{
+    const bak_schedule *schedule = plan->schedule;
+    const bak_record *record = plan->record;
+    const char *at = base_arena_printf(&cli->arena, "%02d:%02d", (int)(schedule->offset_s / HOUR_S),
+                                       (int)(schedule->offset_s / 60 % 60));
+
+    return json_pack(
+        "{so so sI ss sI sb so so so ss? ss?}", "target", text_or_null(cli, schedule->target),
+        "machine", text_or_null(cli, schedule->machine), "everySeconds",
+        (json_int_t)schedule->every_s, "at", at, "keepSeconds", (json_int_t)schedule->keep_s,
+        "encrypted", schedule->key != NULL, "keyId",
+        schedule->key ? text_or_null(cli, schedule->key->id) : json_null(), "bytesPerSecond",
+        schedule->rate ? json_integer((json_int_t)schedule->rate) : json_null(), "lastGood",
+        text_or_null(cli, record->good), "runningSince",
+        record->running ? when(cli, record->tried_s) : NULL, "next",
+        record->running ? NULL : when(cli, bak_due(plan, now_s(cli))));
 }
 
 static CH_WAITS struct base_status show(struct cli *cli)
@@ -54,6 +78,13 @@ static CH_WAITS struct base_status show(struct cli *cli)
     struct bak_plan plan = { 0 };
 
     BASE_TRY(console_backup_plan(cli_observed(cli), &cli->arena, &plan));
+    if (cli->json) {
+        cli_json_show(
+            json_pack("{so}", "schedule", plan.schedule ? schedule_json(cli, &plan) : json_null()));
+        if (plan.schedule)
+            warn(cli, &plan);
+        return BASE_STATUS_OK;
+    }
     if (!plan.schedule) {
         printf("no backups are scheduled\n");
         return BASE_STATUS_OK;
@@ -112,6 +143,7 @@ static CH_WAITS struct base_status take_target(struct cli *cli, const char *targ
     return BASE_STATUS_OK;
 }
 
+/* A number needs its unit here. Whoever types --keep 30 means days, and would lose the backups. */
 static struct base_status take_period(const struct cli_args *args, const char *flag,
                                       int64_t *seconds)
 {
@@ -120,7 +152,7 @@ static struct base_status take_period(const struct cli_args *args, const char *f
 
     if ((text && !base_duration_parse(text, &period)) || period < CH_S)
         return BAD("%s must be a duration of at least 1s, such as 12h or 7d", flag);
-    *seconds = period / CH_S;
+    *seconds = period / CH_S + (period % CH_S > 0);
     return BASE_STATUS_OK;
 }
 
@@ -236,8 +268,9 @@ static CH_WAITS struct base_status turn_off(struct cli *cli)
 
 static const struct cli_flag flags[] = {
     { "--at", CLI_TEXT, "HH:MM", "The time of day in UTC. The default is 02:00." },
-    { "--every", CLI_TEXT, "DURATION", "The interval. The default is 1d." },
-    { "--keep", CLI_TEXT, "DURATION", "How long backups are kept. The default is 7d." },
+    { "--every", CLI_TEXT, "DURATION", "The interval, with its unit. The default is 1d." },
+    { "--keep", CLI_TEXT, "DURATION",
+      "How long backups are kept, with the unit. The default is 7d." },
     { "--machine", CLI_TEXT, "NAME", "The machine that makes the backups, or any." },
     { "--key-file", CLI_PATH, "FILE", "Encrypt with this key, which the cluster then stores." },
     CLI_FLAG_RATE,
@@ -261,6 +294,7 @@ static CH_WAITS int schedule_run(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_schedule_commands[] = {
     { "backup schedule", "[TARGET|off]", "Show, change or turn off scheduled backups",
       "backup schedule s3://vault/strata --keep 30d", schedule_run, CLI_CLUSTER | CLI_TIMED, flags,
+      CLI_FLAGS(CLI_FLAG_JSON),
       .details = "A directory must be an absolute path on the cluster's machines." },
     { 0 },
 };

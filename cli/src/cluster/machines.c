@@ -20,14 +20,24 @@ enum { ELECTION_MS = 5000, FINISH_MS = 75000 /* the agent has killed a removed t
 
 static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
 {
-    static const char *const heads[] = { "MACHINE", "ADDRESS", "ZONE", "POWER",
-                                         "MODE",    "TASKS",   "DISK" };
+    static const struct cli_table_column columns[] = { { "MACHINE", "machine" },
+                                                       { "ADDRESS", "address" },
+                                                       { "ZONE", "zone" },
+                                                       { "POWER", "power" },
+                                                       { "MODE" },
+                                                       { "TASKS", "tasks", CLI_JSON_AS_NUMBER },
+                                                       { "DISK" },
+                                                       { NULL, "mode" },
+                                                       { NULL, "degraded", CLI_JSON_AS_BOOLEAN },
+                                                       { NULL, "diskUsedBytes",
+                                                         CLI_JSON_AS_NUMBER },
+                                                       { NULL, "diskBytes", CLI_JSON_AS_NUMBER },
+                                                       { 0 } };
     CLI_PB(ListMachinesReply) *reply = NULL;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
 
     if (base_status_drop(cli_machines_list(cli, ASK_MS, &reply)) != BASE_OK)
         reply = NULL; /* the cell may be down */
-    cli_table_init(&table, &cli->arena, 7, heads);
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const struct clu_cluster_machine *machine = &cli->cell.machines[i];
         const CLI_PB(Machine) *known = cli_machine_of(reply, machine->name);
@@ -43,16 +53,20 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
             known ? base_arena_printf(&cli->arena, "%s%s", cli_machine_mode(cli, known),
                                       known->degraded ? ",degraded" : "")
                   : "-",
-            known ? base_arena_printf(&cli->arena, "%" PRIu32, known->tasks) : "-",
+            known ? cli_decimal(&cli->arena, known->tasks) : NULL,
             known ? base_arena_printf(&cli->arena, "%" PRIu64 "/%" PRIu64 "M",
                                       known->used->disk_bytes >> 20,
                                       known->capacity->disk_bytes >> 20)
                   : "-",
+            known ? cli_machine_mode(cli, known) : NULL,
+            known ? cli_yes_no(known->degraded) : NULL,
+            known ? cli_decimal(&cli->arena, known->used->disk_bytes) : NULL,
+            known ? cli_decimal(&cli->arena, known->capacity->disk_bytes) : NULL,
         };
 
         cli_table_row(&table, cells);
     }
-    cli_table_print(&table, stdout);
+    cli_table_show(&table, cli->json, "machines");
     return CLI_OK;
 }
 
@@ -387,8 +401,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status drain(struct cli *cli, const 
             text = "the blocks of a dead writer are deleted within some minutes";
         }
         cli_progress_update(&progress, (double)(blocks_total - blocks_before), (double)blocks_total,
-                            base_arena_printf(&cli->arena, "%zu task%s left%s%s", left,
-                                              left == 1 ? "" : "s", *text ? ": " : "", text));
+                            base_arena_printf(&cli->arena, "%s left%s%s",
+                                              cli_counted(&cli->arena, left, "tasks"),
+                                              *text ? ": " : "", text));
         if (left > 0 && ch_sleep_until(cli->env, ch_in(cli->env, POLL_MS * CH_MS)) == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED,
                                     "the drain is not over; strata machine drain %s goes on, "
@@ -438,9 +453,9 @@ static CH_WAITS BASE_MUST_CHECK struct base_status blocks_check(struct cli *cli,
     return base_status_make(
         BASE_FAILED_PRECONDITION,
         "%s machine %s; start the machines that are off, or add --lose-data",
-        blocks < 0
-            ? "no blockmaster says whether blocks need"
-            : base_arena_printf(&cli->arena, "%" PRId64 " blocks may be lost without", blocks),
+        blocks < 0 ? "no blockmaster says whether blocks need"
+                   : base_arena_printf(&cli->arena, "%s may be lost without",
+                                       cli_counted(&cli->arena, (uint64_t)blocks, "blocks")),
         name);
 }
 
@@ -587,7 +602,8 @@ static const struct cli_flag removal_flags[] = {
 
 const struct cli_command cli_machine_commands[] = {
     { "machine", NULL, "List, add, drain, stop or remove machines", .traits = CLI_SHARED_FLAGS },
-    { "machine list", NULL, "List the machines", "machine list", list, TRAITS },
+    { "machine list", NULL, "List the machines", "machine list", list, TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON) },
     { "machine cordon", "NAME", "Give a machine no new tasks", "machine cordon m2", machine_cordon,
       TRAITS },
     { "machine uncordon", "NAME", "End a cordon, a drain or maintenance", "machine uncordon m2",

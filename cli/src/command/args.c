@@ -95,16 +95,15 @@ static bool integer_parse(const char *text, int64_t *number)
     return end != text && !*end && !errno;
 }
 
-static bool seconds_parse(const char *text, int64_t *seconds)
+/* A number without a unit is in seconds. */
+static bool duration_parse(const char *text, int64_t *ns)
 {
-    int64_t ns = 0;
+    static const struct base_unit bare[] = { { "", SECOND_NS }, { 0 } };
+    int64_t seconds;
 
-    if (integer_parse(text, seconds))
-        return true;
-    if (!base_duration_parse(text, &ns) || ns % SECOND_NS)
-        return false;
-    *seconds = ns / SECOND_NS;
-    return true;
+    if (integer_parse(text, &seconds))
+        return seconds >= 0 && !__builtin_mul_overflow(seconds, SECOND_NS, ns);
+    return base_duration_parse(text, ns) || base_quantity_parse(text, bare, ns);
 }
 
 static void expectation_put(struct base_buf *out, const struct cli_flag *flag)
@@ -128,6 +127,7 @@ bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *num
 {
     struct base_buf expected = { 0 };
     uint64_t bytes = 0;
+    int64_t ns = 0;
     bool good;
 
     switch (flag->type) {
@@ -138,7 +138,8 @@ bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *num
         good = integer_parse(text, number);
         break;
     case CLI_DURATION:
-        good = seconds_parse(text, number);
+        good = duration_parse(text, &ns);
+        *number = ns / SECOND_NS + (ns % SECOND_NS > 0);
         break;
     case CLI_SIZE:
         good = base_size_parse(text, &bytes);
@@ -218,6 +219,15 @@ int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallba
     return given ? given->number : fallback;
 }
 
+int64_t cli_duration_ns(const struct cli_args *args, const char *name, int64_t fallback_ns)
+{
+    const struct cli_given *given = given_find(args, name);
+    int64_t ns = fallback_ns;
+
+    BASE_ASSERT(!given || duration_parse(given->text, &ns));
+    return ns;
+}
+
 /* ---- the parser ---- */
 
 struct typed_flag {
@@ -295,6 +305,50 @@ static int flag_take(struct parser *p, char *text, const char *next)
     return 1 + takes_next;
 }
 
+/* Words that people know from other tools, with the command or the verb that does it here. */
+struct synonym {
+    const char *typed, *meant;
+};
+static const struct synonym command_synonyms[] = {
+    { "start", "up" },           { "run", "up" },
+    { "serve", "up" },           { "launch", "up" },
+    { "stop", "down" },          { "shutdown", "down" },
+    { "halt", "down" },          { "health", "status" },
+    { "info", "status" },        { "top", "hot" },
+    { "tail", "logs" },          { "ui", "console" },
+    { "web", "console" },        { "dashboard", "console" },
+    { "query", "gql" },          { "select", "gql" },
+    { "lookup", "get" },         { "read", "get" },
+    { "insert", "put" },         { "upsert", "put" },
+    { "write", "put" },          { "rm", "delete" },
+    { "dump", "export" },        { "migrate", "copy" },
+    { "config", "setting" },     { "login", "context join" },
+    { "nodes", "machine list" }, { "tasks", "ps" },
+    { "db", "database" },        { "createtable", "table create" },
+    { "ls", "table list" },      { 0 },
+};
+static const struct synonym verb_synonyms[] = {
+    { "ls", "list" },       { "rm", "delete" },
+    { "remove", "delete" }, { "drop", "delete" },
+    { "drop", "discard" },  { "delete", "discard" },
+    { "delete", "kill" },   { "stop", "kill" },
+    { "delete", "forget" }, { "remove", "forget" },
+    { "describe", "show" }, { "get", "show" },
+    { "info", "show" },     { "status", "show" },
+    { "add", "create" },    { "new", "create" },
+    { "create", "submit" }, { "start", "submit" },
+    { "run", "submit" },    { "create", "load" },
+    { "add", "token" },     { 0 },
+};
+
+static bool is_synonym(const struct synonym *list, const char *typed, const char *meant)
+{
+    for (; list->typed; list++)
+        if (strcmp(list->typed, typed) == 0 && strcmp(list->meant, meant) == 0)
+            return true;
+    return false;
+}
+
 static bool command_unknown(const struct parser *p)
 {
     struct suggestion s = { p->unknown ? p->unknown : p->args->words[0] };
@@ -303,6 +357,11 @@ static bool command_unknown(const struct parser *p)
         const struct cli_command *command = p->all[i];
         const char *last_word = p->noun ? cli_verb_of(command, p->noun) : command->name;
 
+        if (last_word &&
+            is_synonym(p->noun ? verb_synonyms : command_synonyms, s.typed, last_word)) {
+            s.best = command->name;
+            break;
+        }
         if (!last_word || command->traits & CLI_HIDDEN || (!p->noun && cli_is_verb(command)))
             continue;
         suggestion_offer(&s, last_word, command->name);
@@ -344,7 +403,8 @@ static bool flag_check(const struct parser *p, const struct typed_flag *typed)
     struct cli_given given = { flag, typed->value ? typed->value : "" };
 
     if (!flag)
-        return (typed->known && p->noun && p->noun->traits & CLI_SHARED_FLAGS) ||
+        return (typed->known && p->noun && p->noun->traits & CLI_SHARED_FLAGS &&
+                strcmp(typed->name, "--json") != 0) ||
                flag_unknown(p, typed->name);
     bool twice = flag->type != CLI_LIST && cli_has(args, flag->name);
     const char *wrong = twice                                       ? "is given twice"
@@ -364,15 +424,32 @@ static bool flag_check(const struct parser *p, const struct typed_flag *typed)
     return true;
 }
 
-static bool required_flags_check(const struct cli_args *args)
+static void switches_take(const struct parser *p)
 {
+    for (size_t i = 0; i < p->typed_count; i++) {
+        const struct cli_flag *flag = flag_find(p->args->command, p->typed[i].name);
+
+        if (flag && flag->type == CLI_SWITCH)
+            p->args->given[p->args->given_count++] = (struct cli_given){ flag, "" };
+    }
+}
+
+static bool required_flags_check(const struct parser *p)
+{
+    const struct cli_args *args = p->args;
     const struct cli_flag *flag;
 
-    for (size_t i = 0; (flag = cli_flag_at(args->command, i)); i++)
-        if (flag->required && !*cli_text(args, flag->name, "")) {
+    for (size_t i = 0; (flag = cli_flag_at(args->command, i)); i++) {
+        /* A database's name may give the project. */
+        const char *value = strcmp(flag->name, "--project") == 0
+                                ? cli_database_named(args, p->arena).project
+                                : cli_text(args, flag->name, NULL);
+
+        if (flag->required && !(value && *value)) {
             cli_usage(args, "%s is required", flag->name);
             return false;
         }
+    }
     return true;
 }
 
@@ -438,10 +515,14 @@ bool cli_args_parse(const struct cli_section *table, int argc, char **argv,
         cli_help_print(table, args->command, stderr);
         return false;
     }
-    if (args->command->traits & CLI_IGNORES_ARGUMENTS)
+    if (args->command->traits & CLI_IGNORES_ARGUMENTS) {
+        switches_take(&p);
         return true;
+    }
     for (size_t i = 0; i < p.typed_count; i++)
         if (!flag_check(&p, &p.typed[i]))
             return false;
-    return words_check(&p) && required_flags_check(args);
+    return words_check(&p) && required_flags_check(&p) &&
+           (!cli_takes(args, "--database") ||
+            cli_project_agrees(args, cli_text(args, "--database", NULL), arena));
 }

@@ -22,7 +22,7 @@ enum cli_type {
     CLI_PATH,     /* a text that shells complete as a file name */
     CLI_CHOICE,   /* one of the words of `value`, which has "|" between them */
     CLI_NUMBER,   /* from `min` to `max` */
-    CLI_DURATION, /* whole seconds from `min` to `max`: "90", "90s", "10m", "2h", "7d" */
+    CLI_DURATION, /* seconds, rounded up, from `min` to `max`: "90", "500ms", "10m", "7d" */
     CLI_SIZE      /* bytes from `min` to `max`: "4096", "50MiB" */
 };
 #define CLI_DAY_S INT64_C(86400)
@@ -41,6 +41,10 @@ struct cli_flag {
 // clang-format off
 #define CLI_FLAG_JSON { "--json", CLI_SWITCH, NULL, "Print JSON." }
 #define CLI_FLAG_YES { "--yes", CLI_SWITCH, NULL, "Do not ask for confirmation." }
+#define CLI_FLAG_PROJECT { "--project", CLI_TEXT, "ID", \
+    "The project. The default is $DATASTORE_PROJECT_ID, else $GOOGLE_CLOUD_PROJECT, else strata." }
+#define CLI_FLAG_DATABASE(about) \
+    "--database", CLI_TEXT, "DATABASE", about ". Give " CLI_DATABASE_FORMS "."
 // clang-format on
 
 /* What main.c does before it calls a subcommand, and how its arguments are parsed. */
@@ -54,9 +58,9 @@ enum cli_traits {
     CLI_DASH_WORDS = 1 << 6, /* an unknown flag is a word, such as -KILL */
     CLI_HIDDEN = 1 << 7,     /* for Strata's own use: only its own help shows it */
     /* On the entry of a noun: each verb accepts and ignores the flags of the other verbs, as
-     * earlier releases did. */
+     * earlier releases did. --json is an exception, because it promises JSON. */
     CLI_SHARED_FLAGS = 1 << 8,
-    CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it */
+    CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it; its own switches count */
     CLI_READS_STDIN = 1 << 10,      /* its word may be "-" */
     CLI_ANNOUNCED = 1 << 11         /* call cli_announce first */
 };
@@ -118,11 +122,31 @@ const char *cli_text(const struct cli_args *args, const char *name, const char *
 const char *cli_list(const struct cli_args *args, const char *name, struct base_arena *arena);
 /* A number, a duration in seconds, or a size in bytes. */
 int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallback);
+/* A duration that is not rounded. */
+int64_t cli_duration_ns(const struct cli_args *args, const char *name, int64_t fallback_ns);
 
 /* Parses a positional argument as `flag` says. Returns false after a message on stderr. */
 bool cli_value_parse(const struct cli_flag *flag, const char *text, int64_t *number);
 /* The optimal string alignment distance: insertions, deletions, substitutions and swaps. */
 size_t cli_edit_distance(const char *a, const char *b);
+
+/* ---- database_name.c ---- */
+
+#define CLI_DEFAULT_DATABASE "(default)"
+#define CLI_DATABASE_FORMS "ID, PROJECT/ID or projects/PROJECT/databases/ID"
+
+struct cli_database_name {
+    const char *project; /* NULL: none was named */
+    const char *id;      /* NULL: none was named; "(default)" stays as it is */
+};
+/* Takes CLI_DATABASE_FORMS. Any other text is all `id`, and its slash makes it an invalid one. */
+struct cli_database_name cli_database_name_parse(const char *text, struct base_arena *arena);
+/* What --project and --database say together. The subcommand must declare --project. */
+struct cli_database_name cli_database_named(const struct cli_args *args, struct base_arena *arena);
+/* Whether a database's name, which may be NULL, has the project of --project if both have one.
+ * Returns false after a message on stderr. */
+bool cli_project_agrees(const struct cli_args *args, const char *database,
+                        struct base_arena *arena);
 
 /* ---- table.c: walking the table ---- */
 

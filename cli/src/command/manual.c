@@ -7,6 +7,12 @@
 
 enum { COMMON_USES = 10 };
 
+static const char forms[] =
+    "A DATABASE is " CLI_DATABASE_FORMS ". The ID of the default database is " CLI_DEFAULT_DATABASE
+    ". A DURATION is a number with the unit ms, s, m, h or d, such as 500ms or 1.5h. A number "
+    "without a unit is in seconds, unless its flag says otherwise. Where only whole seconds count, "
+    "a part of one is rounded up.";
+
 struct format {
     /* The markup before and after each kind of text. */
     const char *section[2], *command[2], *paragraph[2], *flag[2], *flag_text[2], *example[2];
@@ -178,6 +184,7 @@ static void page_put(const struct cli_section *table, const struct format *forma
     page.all = cli_commands_all(table, &page.arena);
     put(&page, format->paragraph, introduction, false);
     put(&page, format->paragraph, cli_directory_help, false);
+    put(&page, format->paragraph, forms, false);
     put(&page, format->paragraph, "Every command takes these flags:", false);
     flags_put(&page, cli_global_flags);
     if (format->brief) {

@@ -3,15 +3,21 @@
 #include <stdlib.h>
 
 #include "common/cli.h"
+#include "common/instances.h"
+#include "common/missing.h"
 #include "console/data.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/longrunning/operations.strata.h"
+#include "queryapi/check.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "table_files.h"
+#include "table_schema.h"
 
 #define TAB_PB(Type) Strata__Tablet__V1__##Type
 #define MASTER(NAME) \
     (&strata__tablet__v1__tabletmaster__service.methods[STRATA__TABLET__V1__TABLETMASTER__##NAME])
+
+#define USUAL_INSTANCE "main"
 
 enum { PATIENCE_MS = 70000, POLL_MS = 200, ROW_SHOWN = 4096 };
 
@@ -51,23 +57,18 @@ static const char *row_text(struct cli *cli, ProtobufCBinaryData row, const char
     return row.len ? base_bytes_show(&cli->arena, ch_bytes_of(row), ROW_SHOWN) : none;
 }
 
-static const char *count_text(struct cli *cli, size_t count)
-{
-    return base_arena_printf(&cli->arena, "%zu", count);
-}
-
 static const char *size_text(struct cli *cli, double bytes)
 {
     return bytes > 0 ? cli_bytes_text(&cli->arena, bytes) : "0";
 }
 
-/* "2@17" is an incarnation of tabletserver/2. */
+/* "2@17" is an incarnation of tabletserver/2. NULL: there is no server. */
 static const char *task_text(struct cli *cli, ProtobufCBinaryData server)
 {
     const char *name = cli_str(cli, server);
     return *name
                ? base_arena_printf(&cli->arena, "tabletserver/%.*s", (int)strcspn(name, "@"), name)
-               : "-";
+               : NULL;
 }
 
 /* Makes `table` the order's table if `name` is its ID or its whole name. */
@@ -107,15 +108,21 @@ static CH_WAITS struct base_status table_find(struct order *order, const char *n
 
 static void table_add(struct cli *cli, struct cli_table *out, const CONSOLE_PB(Table) * table)
 {
+    json_t *families = json_array();
     double bytes = 0;
+    for (size_t i = 0; i < table->n_families; i++)
+        json_array_append_new(families, cli_json_text(cli_str(cli, table->families[i])));
     for (size_t i = 0; i < table->n_tablets; i++)
         bytes += table->tablets[i]->file_bytes + table->tablets[i]->memory_bytes;
     cli_table_row(out, (const char *[]){
-                           cli_str(cli, table->name), count_text(cli, table->n_families),
-                           count_text(cli, table->tablet_count),
+                           cli_str(cli, table->name), cli_decimal(&cli->arena, table->n_families),
+                           cli_json_keep(&cli->arena, families),
+                           cli_decimal(&cli->arena, table->tablet_count),
                            base_arena_printf(&cli->arena, "%s%s",
                                              table->n_tablets < table->tablet_count ? "over " : "",
-                                             size_text(cli, bytes)) });
+                                             size_text(cli, bytes)),
+                           cli_decimal(&cli->arena, (uint64_t)bytes),
+                           cli_yes_no(table->n_tablets < table->tablet_count) });
 }
 
 static CH_WAITS struct base_status list(const struct order *order)
@@ -123,16 +130,23 @@ static CH_WAITS struct base_status list(const struct order *order)
     struct cli *cli = order->cli;
     CONSOLE_PB(ListTablesRequest) request = STRATA__CONSOLE__V1__LIST_TABLES_REQUEST__INIT;
     CONSOLE_PB(ListTablesReply) * page;
-    struct cli_table out;
-    cli_table_init(&out, &cli->arena, 4,
-                   (const char *[]){ "TABLE", "FAMILIES", "TABLETS", "SIZE" });
+    static const struct cli_table_column columns[] = { { "TABLE", "table" },
+                                                       { "FAMILIES" },
+                                                       { NULL, "families", CLI_JSON_AS_JSON },
+                                                       { "TABLETS", "tablets", CLI_JSON_AS_NUMBER },
+                                                       { "SIZE" },
+                                                       { NULL, "bytes", CLI_JSON_AS_NUMBER },
+                                                       { NULL, "bytesArePartial",
+                                                         CLI_JSON_AS_BOOLEAN },
+                                                       { 0 } };
+    struct cli_table out = cli_table_of(&cli->arena, columns);
     do {
         BASE_TRY(console_list_tables(cli_observed(cli), &request, &cli->arena, &page));
         for (size_t i = 0; i < page->n_tables; i++)
             table_add(cli, &out, page->tables[i]);
         request.page_token = page->next_page_token;
     } while (request.page_token.len);
-    cli_table_print(&out, stdout);
+    cli_table_show(&out, cli->json, "tables");
     return BASE_STATUS_OK;
 }
 
@@ -141,11 +155,17 @@ static CH_WAITS struct base_status tablets(const struct order *order)
     struct cli *cli = order->cli;
     TAB_PB(ListTabletsRequest) request = STRATA__TABLET__V1__LIST_TABLETS_REQUEST__INIT;
     TAB_PB(ListTabletsReply) * all;
-    struct cli_table out;
+    static const struct cli_table_column columns[] = { { "TABLET", "tablet" },
+                                                       { "SERVER", "server" },
+                                                       { "FILES", "files", CLI_JSON_AS_NUMBER },
+                                                       { "IN FILES" },
+                                                       { NULL, "fileBytes", CLI_JSON_AS_NUMBER },
+                                                       { "FROM ROW" },
+                                                       { NULL, "startRow" },
+                                                       { 0 } };
+    struct cli_table out = cli_table_of(&cli->arena, columns);
     request.table = order->table;
     BASE_TRY(ask(order, MASTER(LIST_TABLETS), &request, &all));
-    cli_table_init(&out, &cli->arena, 5,
-                   (const char *[]){ "TABLET", "SERVER", "FILES", "IN FILES", "FROM ROW" });
     for (size_t i = 0; i < all->n_tablets; i++) {
         const TAB_PB(TabletMeta) *tablet = all->tablets[i];
         uint64_t bytes = 0;
@@ -154,10 +174,11 @@ static CH_WAITS struct base_status tablets(const struct order *order)
         cli_table_row(&out,
                       (const char *[]){
                           base_arena_printf(&cli->arena, "%llx", (unsigned long long)tablet->id),
-                          task_text(cli, tablet->server), count_text(cli, tablet->n_files),
-                          size_text(cli, (double)bytes), row_text(cli, tablet->start, "''") });
+                          task_text(cli, tablet->server), cli_decimal(&cli->arena, tablet->n_files),
+                          size_text(cli, (double)bytes), cli_decimal(&cli->arena, bytes),
+                          row_text(cli, tablet->start, "''"), row_text(cli, tablet->start, "") });
     }
-    cli_table_print(&out, stdout);
+    cli_table_show(&out, cli->json, "tablets");
     return BASE_STATUS_OK;
 }
 
@@ -194,7 +215,7 @@ static CH_WAITS struct base_status move(const struct order *order)
     request.row = row_parse(order->cli, order->words[0]);
     request.server = ch_data_str(strncmp(task, "tabletserver/", 13) == 0 ? task + 13 : task);
     BASE_TRY(ask(order, MASTER(MOVE_TABLET), &request, &done));
-    printf("%s serves the tablet\n", task_text(order->cli, done->server));
+    printf("%s serves the tablet\n", task_text(order->cli, done->server) ?: "-");
     return BASE_STATUS_OK;
 }
 
@@ -312,6 +333,102 @@ static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
     return cli_exit(cli, base_failed(status) ? status : transfer(&order, true));
 }
 
+/* ---- creating ---- */
+
+/* *id is that of --instance, or NULL. An instance need not be created before its first table, so a
+ * mistyped ID would quietly begin a new one. */
+static CH_WAITS struct base_status instance_choose(struct cli *cli, const char *project,
+                                                   const char **id)
+{
+    struct cli_nearest others = { *id ?: USUAL_INSTANCE };
+    struct cli_instances list;
+
+    BASE_TRY(cli_instances_list(cli, project, &list));
+    for (size_t i = 0; i < list.count; i++)
+        cli_nearest_offer(&others, list.at[i].id);
+    if (!*id && list.count > 1)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "project %s has several instances; choose one with --instance: %s",
+                                project, cli_nearest_text(&others, &cli->arena));
+    if (!*id)
+        *id = list.count ? list.at[0].id : USUAL_INSTANCE;
+    if (!list.count)
+        cli_new_project_note(cli, project);
+    else if (strcmp(others.names[0], *id) != 0)
+        fprintf(stderr, "note: instance %s is new in project %s. Existing instances: %s\n", *id,
+                project, cli_nearest_text(&others, &cli->arena));
+    return BASE_STATUS_OK;
+}
+
+static struct base_status schema_fill(struct cli *cli, const struct cli_args *args,
+                                      cli_table_schema *schema)
+{
+    struct base_arena *arena = &cli->arena;
+    char *families = base_arena_strdup(arena, cli_list(args, "--families", arena));
+    char *splits = base_arena_strdup(arena, cli_list(args, "--splits", arena));
+
+    while (families && *families) {
+        char *text = strsep(&families, ",");
+        const char *id = strsep(&text, ":");
+
+        BASE_TRY(cli_schema_add_family(schema, id, text ?: "", arena));
+    }
+    while (splits && *splits)
+        BASE_TRY(
+            cli_schema_add_split(schema, ch_bytes_of(row_parse(cli, strsep(&splits, ","))), arena));
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status create(struct cli *cli, const struct cli_args *args,
+                                          const char *project, const char *instance, const char *id)
+{
+    cli_table_schema *schema;
+    tab_table_schema *made;
+    struct order order;
+    const char *parent;
+
+    BASE_TRY(cli_schema_new("", id, &cli->arena, &schema));
+    BASE_TRY(schema_fill(cli, args, schema));
+    BASE_TRY(order_open(&order, cli, NULL));
+    BASE_TRY(instance_choose(cli, project, &instance));
+    BASE_TRY(cli_instance_name(project, instance, &cli->arena, &parent));
+    schema->parent = ch_data_str(parent);
+    BASE_TRY(console_plainly(
+        ask(&order,
+            &google__bigtable__admin__v2__bigtable_table_admin__service
+                 .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__CREATE_TABLE],
+            schema, &made)));
+    printf("created %s\n", cli_str(cli, made->name));
+    if (!made->n_column_families)
+        fputs("note: the table can store nothing until a client adds a column family. --families "
+              "creates a table with some\n",
+              stderr);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS int create_run(struct cli *cli, const struct cli_args *args)
+{
+    const char *project = cli_project(cli_text(args, "--project", NULL));
+    const char *instance = cli_text(args, "--instance", NULL), *id = args->words[0], *parts[6];
+    char *rest = base_arena_strdup(&cli->arena, id);
+
+    for (size_t i = 0; i < 6; i++)
+        parts[i] = rest ? strsep(&rest, "/") : "";
+    if (!rest && !strcmp(parts[0], "projects") && !strcmp(parts[2], "instances") &&
+        !strcmp(parts[4], "tables")) {
+        if (instance || cli_has(args, "--project"))
+            return cli_usage(args, "a full name needs neither --project nor --instance");
+        project = parts[1];
+        instance = parts[3];
+        id = parts[5];
+    }
+    if (strcmp(project, "-") == 0 || (instance && strcmp(instance, "-") == 0))
+        return cli_usage(args, "\"-\" stands for all projects or instances; name one");
+    struct base_status status = qry_check_scope(&(struct qry_scope){ base_bytes_str(project) });
+
+    return cli_exit(cli, base_failed(status) ? status : create(cli, args, project, instance, id));
+}
+
 /* ---- deleted tables ---- */
 
 static CH_WAITS struct base_status copies_open(struct order *order, struct cli *cli,
@@ -339,7 +456,7 @@ static CH_WAITS int deleted_run(struct cli *cli, const struct cli_args *args)
         const TAB_PB(DeletedTable) *copy = all->copies[i];
         cli_table_row(&out,
                       (const char *[]){
-                          cli_str(cli, copy->table), count_text(cli, copy->copy),
+                          cli_str(cli, copy->table), cli_decimal(&cli->arena, copy->copy),
                           cli_time_text(cli, (uint64_t)copy->delete_time->seconds * 1000000),
                           cli_time_text(cli, (uint64_t)copy->expire_time->seconds * 1000000),
                           copy->has_rows ? size_text(cli, (double)copy->size_bytes) : "empty" });
@@ -389,8 +506,8 @@ static CH_WAITS struct base_status undelete(struct cli *cli, const struct cli_ar
                  : status);
     BASE_TRY(base_status_wrap(operation_wait(cli, begun->operation),
                               "the restore has begun, but waiting for its end failed"));
-    printf("restored copy %s as %s, with deletion protection\n", count_text(cli, begun->copy),
-           cli_str(cli, begun->table));
+    printf("restored copy %s as %s, with deletion protection\n",
+           cli_decimal(&cli->arena, begun->copy), cli_str(cli, begun->table));
     return BASE_STATUS_OK;
 }
 
@@ -424,11 +541,25 @@ static CH_WAITS int discard_run(struct cli *cli, const struct cli_args *args)
 #define TRAITS (CLI_CLUSTER | CLI_RUNNING | CLI_DASH_WORDS)
 
 const struct cli_command cli_table_commands[] = {
-    { "table", NULL, "Show Bigtable tables, and manage their tablets",
+    { "table", NULL, "Create and show Bigtable tables, and manage their tablets",
       .details = "TABLE is a table's ID, its full name, or METADATA. In ROW, \\xNN is one byte." },
-    { "table list", NULL, "List the tables", "table list", list_run, TRAITS },
+    { "table list", NULL, "List the tables", "table list", list_run, TRAITS,
+      CLI_FLAGS(CLI_FLAG_JSON) },
+    { "table create", "TABLE", "Create a table",
+      "table create events --families log:maxage=30d,totals:never:intsum --splits g,p", create_run,
+      CLI_CLUSTER | CLI_RUNNING,
+      CLI_FLAGS({ "--families", CLI_LIST, "FAMILY,...",
+                  "The column families, each as NAME, NAME:RULE or NAME:RULE:TYPE." },
+                { "--splits", CLI_LIST, "ROW,...", "Begin a tablet at each of these rows." },
+                { "--instance", CLI_TEXT, "ID",
+                  "The instance, which need not exist. The default is the project's only one, or "
+                  "main if it has none." },
+                CLI_FLAG_PROJECT),
+      .details = "Families are written as for cbt. RULE is never, or a garbage collection rule "
+                 "such as maxversions=1 or 'maxversions=3 and maxage=30d'. TYPE makes an aggregate "
+                 "family, and is intsum, intmin, intmax or inthll." },
     { "table tablets", "TABLE", "List a table's tablets and their servers", "table tablets events",
-      tablets_run, TRAITS },
+      tablets_run, TRAITS, CLI_FLAGS(CLI_FLAG_JSON) },
     { "table split", "TABLE ROW", "Begin a new tablet at a row", "table split events user500",
       split_run, TRAITS },
     { "table merge", "TABLE ROW", "Merge the tablet of a row with the next one",

@@ -103,14 +103,15 @@ static void absences_print(struct cli *cli, const queries_reply *reply, FILE *ou
 static void coverage_print(struct cli *cli, const queries_reply *reply)
 {
     if (reply->since > 0)
-        printf("%zu of %u shapes, counted since %s.\n", reply->n_shapes, reply->shape_count,
-               moment(cli, reply->since));
+        printf("%zu of %s, counted since %s.\n", reply->n_shapes,
+               cli_counted(&cli->arena, reply->shape_count, "shapes"), moment(cli, reply->since));
     if (reply->complete_since > reply->since + 60)
         printf("A server counts from its start, and the last one started at %s.\n",
                moment(cli, reply->complete_since));
     if (reply->evicted)
-        printf("Not counted above: %.0f calls of %.0f evicted shapes, which took %s.\n",
-               reply->evicted->calls, reply->evicted->shapes,
+        printf("Not counted above: %s of %s, which took %s.\n",
+               cli_counted(&cli->arena, (uint64_t)reply->evicted->calls, "calls"),
+               cli_counted(&cli->arena, (uint64_t)reply->evicted->shapes, "evicted shapes"),
                duration(cli, reply->evicted->total_ns));
     absences_print(cli, reply, stdout);
 }
@@ -122,9 +123,9 @@ static void suggestions_print(struct cli *cli, const queries_reply *reply)
     for (size_t i = 0; i < reply->n_suggestions; i++) {
         const CONSOLE_PB(IndexSuggestion) *one = reply->suggestions[i];
 
-        printf("\nMissing in %s, for %.0f calls that took %s:\n%s",
-               place(cli, one->project, one->database), one->calls, duration(cli, one->total_ns),
-               cli_str(cli, one->yaml));
+        printf("\nMissing in %s, for %s that took %s:\n%s", place(cli, one->project, one->database),
+               cli_counted(&cli->arena, (uint64_t)one->calls, "calls"),
+               duration(cli, one->total_ns), cli_str(cli, one->yaml));
     }
     if (reply->n_suggestions)
         puts("\nstrata queries --index-yaml prints such a file for strata index load.");
@@ -176,14 +177,15 @@ static int yaml_print(struct cli *cli, const queries_reply *reply)
 static CH_WAITS int queries_show(struct cli *cli, const struct cli_args *args)
 {
     CONSOLE_PB(ListQueriesRequest) request = STRATA__CONSOLE__V1__LIST_QUERIES_REQUEST__INIT;
+    struct cli_database_name name = cli_database_named(args, &cli->arena);
     queries_reply *reply;
 
     if (cli_has(args, "--json") && cli_has(args, "--index-yaml")) {
         fprintf(stderr, "strata: give either --json or --index-yaml\n");
         return CLI_USAGE;
     }
-    request.project = ch_data_str(cli_text(args, "--project", ""));
-    request.database = ch_data_str(cli_text(args, "--database", ""));
+    request.project = ch_data_str(name.project ?: "");
+    request.database = ch_data_str(name.id ?: "");
     request.sort = ch_data_str(cli_text(args, "--sort", ""));
     request.limit = (uint32_t)cli_number(args, "--limit", LIMIT_USUAL);
     struct base_status status =
@@ -191,7 +193,7 @@ static CH_WAITS int queries_show(struct cli *cli, const struct cli_args *args)
     if (base_failed(status))
         return cli_fail(cli, status);
     if (!reply->n_shapes)
-        cli_missing_note(cli, cli_str(cli, request.project), cli_text(args, "--database", NULL));
+        cli_missing_note(cli, cli_str(cli, request.project), name.id);
     if (cli_has(args, "--json"))
         return cli_json_print(cli, reply);
     if (cli_has(args, "--index-yaml"))
@@ -209,9 +211,8 @@ const struct cli_command cli_query_stats_commands[] = {
       "queries --project shop --sort p99", queries_show, CLI_CLUSTER | CLI_RUNNING | CLI_TIMED,
       CLI_FLAGS(
           { "--project", CLI_TEXT, "PROJECT", "Show only this project. The default is all." },
-          { "--database", CLI_TEXT, "ID",
-            "Show only this database or Bigtable instance. The default database is "
-            "called " CH_DEFAULT_DATABASE "." },
+          { CLI_FLAG_DATABASE("Show only the Bigtable instance of this ID, or this database, such "
+                              "as " CH_DEFAULT_DATABASE) },
           { "--sort", CLI_CHOICE, "time|calls|p99|read|returned|errors",
             "The column to sort by. The default is time." },
           { "--limit", CLI_NUMBER, "N", "List at most N shapes. The default is 20.", 1, LIMIT_MAX },

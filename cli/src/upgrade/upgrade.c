@@ -65,8 +65,8 @@ static void summary_print(struct cli_upgrade *upgrade)
     }
     printf("version %s, feature level %u", *version ? version : "?", upgrade->record.level);
     if (others)
-        printf("; %zu of %zu machines and tasks run another version (strata upgrade status)",
-               others, survey->count);
+        printf("; %zu of %zu machines and tasks %s another version (strata upgrade status)", others,
+               survey->count, others == 1 ? "runs" : "run");
     else if (*upgrade->record.next)
         printf("; strata upgrade finish keeps it, strata upgrade rollback returns to %s",
                upgrade->record.settled);
@@ -98,6 +98,8 @@ static void process_put(struct cli *cli, struct cli_table *table, const char *na
         cli_str(cli, unit->machine->name),
         says ? cli_str(cli, says->version) : unit->version,
         says ? base_arena_printf(&cli->arena, "%u of %u", says->cell_level, says->level) : "-",
+        says ? cli_decimal(&cli->arena, says->cell_level) : NULL,
+        says ? cli_decimal(&cli->arena, says->level) : NULL,
         unit->ill ? unit->ill : "",
     };
 
@@ -116,16 +118,23 @@ static void init_put(struct cli *cli, struct cli_table *table, const struct cli_
                                          : "has",
                                  cli_str(cli, agent->installed[i]));
     cli_table_row(table, (const char *[]){ "init", cli_str(cli, unit->machine->name),
-                                           cli_str(cli, agent->init), "-", note });
+                                           cli_str(cli, agent->init), "-", NULL, NULL, note });
 }
 
 static void processes_print(struct cli_upgrade *upgrade)
 {
-    static const char *const heads[] = { "PROCESS", "MACHINE", "VERSION", "LEVEL", "" };
+    static const struct cli_table_column columns[] = { { "PROCESS", "process" },
+                                                       { "MACHINE", "machine" },
+                                                       { "VERSION", "version" },
+                                                       { "LEVEL" },
+                                                       { NULL, "level", CLI_JSON_AS_NUMBER },
+                                                       { NULL, "highestLevel", CLI_JSON_AS_NUMBER },
+                                                       { "", "note" },
+                                                       { 0 } };
     struct cli *cli = upgrade->cli;
-    struct cli_table table;
+    struct cli_table table = cli_table_of(&cli->arena, columns);
+    const char *version = version_wanted(upgrade);
 
-    cli_table_init(&table, &cli->arena, 5, heads);
     for (size_t i = 0; i < upgrade->survey.count; i++) {
         const struct cli_unit *unit = &upgrade->survey.units[i];
 
@@ -135,7 +144,13 @@ static void processes_print(struct cli_upgrade *upgrade)
         if (unit->master)
             process_put(cli, &table, "clustermaster", unit, unit->master);
     }
-    cli_table_print(&table, stdout);
+    if (cli->json)
+        cli_json_show(
+            json_pack("{so sI sb so}", "version", cli_json_text(*version ? version : NULL), "level",
+                      (json_int_t)upgrade->record.level, "unfinished",
+                      *upgrade->record.next != '\0', "processes", cli_table_json(&table)));
+    else
+        cli_table_print(&table, stdout);
 }
 
 /* ---- changing ---- */
@@ -236,7 +251,7 @@ static struct cli_upgrade roll_begin(struct cli *cli, const struct cli_args *arg
 
 static int upgrade_end(struct cli_upgrade *upgrade, struct base_status status)
 {
-    if (!base_failed(status))
+    if (!base_failed(status) && !upgrade->cli->json)
         summary_print(upgrade);
     cli_survey_free(&upgrade->survey);
     return cli_exit(upgrade->cli, status);
@@ -247,7 +262,7 @@ static CH_WAITS int upgrade_start(struct cli *cli, const struct cli_args *args)
     struct cli_upgrade upgrade = roll_begin(cli, args);
     struct base_status status = look(&upgrade);
 
-    upgrade.watch_s = (int)cli_number(args, "--watch", WATCH_S);
+    upgrade.watch = cli_duration_ns(args, "--watch", WATCH_S * CH_S);
     return upgrade_end(&upgrade, base_failed(status) ? status : forward(&upgrade, args->words[0]));
 }
 
@@ -298,7 +313,7 @@ const struct cli_command cli_upgrade_commands[] = {
           "PACKAGE is the Debian package strata-VERSION, or a directory of binaries. A failed "
           "upgrade is rolled back. An interrupted one continues when you run it again." },
     { "upgrade status", NULL, "Show the version and feature level of each process",
-      "upgrade status", upgrade_status, CLI_CLUSTER },
+      "upgrade status", upgrade_status, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "upgrade rollback", NULL, "Return to the version before an unfinished upgrade",
       "upgrade rollback", upgrade_rollback, CLI_CLUSTER, roll_flags, .old_name = "back" },
     { "upgrade finish", NULL, "Keep the new version and raise the feature level", "upgrade finish",
