@@ -5,6 +5,7 @@
 #include "data/csv.h"
 #include "data/transfer.h"
 #include "queryapi/check.h"
+#include "queryapi/index.h"
 #include "fuzz_sim.h"
 #include "transfer/export_folder.h"
 #include "transfer/import_files.h"
@@ -71,6 +72,14 @@ bool cli_db_retries(struct cli_db *db, struct qry_run *run, struct base_status *
                     bool repeatable)
 {
     return false;
+}
+
+/* The database has no composite indexes. */
+struct base_status cli_db_call_into(void *self, const struct ch_method *method, const void *request,
+                                    struct base_arena *arena, void *reply)
+{
+    return ch_proto_decode(&strata__queryapi__v1__list_reply__descriptor, BASE_BYTES_EMPTY, arena,
+                           reply);
 }
 
 struct base_status cli_db_commit(struct cli_db *db, qry_mutation **mutations, size_t count)

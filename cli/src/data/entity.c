@@ -91,10 +91,33 @@ static qry_value *value_of(struct base_arena *arena, json_t *json)
     return value;
 }
 
+/* Each comma and opening bracket stands for at least two bytes of an entity, even if the JSON is
+ * stored as text. */
+struct base_status cli_json_size_check(struct base_bytes json)
+{
+    size_t values = 0;
+    bool in_string = false;
+
+    for (size_t i = 0; json.len > QRY_ENTITY_MAX / 2 && i < json.len; i++) {
+        uint8_t c = json.data[i];
+
+        i += in_string && c == '\\';
+        in_string ^= c == '"';
+        values += !in_string && (c == ',' || c == '[' || c == '{');
+    }
+    if (values > QRY_ENTITY_MAX / 2)
+        return BAD("the JSON is too large for one entity, which holds at most %d bytes: it has "
+                   "%zu values; split it into several objects",
+                   QRY_ENTITY_MAX, values);
+    return BASE_STATUS_OK;
+}
+
 struct base_status cli_value_of_json(struct base_arena *arena, struct base_bytes text,
                                      qry_value **value)
 {
     json_error_t error;
+
+    BASE_TRY(cli_json_size_check(text));
     json_t *json = json_loadb((const char *)text.data, text.len,
                               JSON_DECODE_ANY | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
 

@@ -14,6 +14,9 @@
 /* A text that is too long for an index is left out of them, here and below. */
 struct base_status cli_value_of_json(struct base_arena *arena, struct base_bytes json,
                                      qry_value **value) BASE_MUST_CHECK;
+/* Refuses JSON with more values than any entity has room for, because parsing takes some hundred
+ * bytes for each. cli_value_of_json does this first. */
+struct base_status cli_json_size_check(struct base_bytes json) BASE_MUST_CHECK;
 /* Borrows the text. */
 qry_value *cli_value_of_text(struct base_arena *arena, struct base_bytes text);
 /* With room for so many properties. _add borrows name and value. */

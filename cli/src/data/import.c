@@ -6,14 +6,22 @@
  * half a file behind, whose rows without keys a second try would store again. */
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "common/origin.h"
+#include "import/foreign.h"
 #include "import/source.h"
 #include "queryapi/path.h"
+#include "queryapi/weight.h"
+#include "strata/queryapi/v1/indexes.strata.h"
 #include "transfer.h"
 
 enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64, COMMIT_ENTITIES = 2000, COMMITS_MAX = 4 };
+enum {
+    COMMIT_BYTES = TXN_COMMIT_MAX / 4, /* the rows of replaced entities need room too */
+    INDEXES_TIMEOUT_S = 5
+};
 
 struct importing {
     struct cli_transfer t;
@@ -25,6 +33,9 @@ struct importing {
     struct cli_schema schema;
     struct cli_duplicates duplicates;
     struct qry_importer importer;
+    struct qry_index *indexes; /* the database's composite ones */
+    size_t index_count;
+    size_t heaviest;           /* bytes of an entity's rows, as far as the check has seen */
     bool at_entity;            /* the source has given one, so a failed check is about its line */
     bool makes_ids;            /* some entity has no complete key */
     struct base_arena checked; /* of one entity */
@@ -63,10 +74,16 @@ static struct base_status check(void *self, qry_mutation **upserts, size_t count
     struct importing *im = self;
     qry_entity *entity = upserts[0]->upsert;
     struct cli_place place = { im->source.reader.line, im->source.record };
+    size_t bytes;
 
     base_arena_reset(&im->checked);
     if (!im->is_folder)
         BASE_TRY(qry_check_entity(&im->importer.scope, entity, &im->checked));
+    BASE_TRY(base_status_wrap(
+        qry_entity_weigh(entity, im->indexes, im->index_count, &im->checked, &bytes),
+        "too much is indexed%s",
+        im->is_folder || im->source.format == CLI_FORMAT_REST ? "" : " (see --unindexed)"));
+    im->heaviest = MAX(im->heaviest, bytes);
     cli_summary_add(&im->schema, &im->checked, entity);
     im->makes_ids |= qry_key_is_incomplete(entity->key);
     if (im->is_folder || qry_key_is_incomplete(entity->key))
@@ -78,28 +95,77 @@ static struct base_status check(void *self, qry_mutation **upserts, size_t count
     return cli_duplicates_add(&im->duplicates, base_buf_keep(&im->checked, &row), place);
 }
 
+/* How many of a batch's entities one commit takes. Their index entries may be many times as large
+ * as they are. */
+static size_t commit_count(struct importing *im, qry_mutation **upserts, size_t count)
+{
+    size_t taken = 0;
+
+    if (im->heaviest * count <= COMMIT_BYTES)
+        return count;
+    for (size_t sum = 0; taken < count && sum < COMMIT_BYTES; taken++) {
+        size_t bytes = 0;
+
+        base_arena_reset(&im->checked);
+        base_status_drop(qry_entity_weigh(upserts[taken]->upsert, im->indexes, im->index_count,
+                                          &im->checked, &bytes));
+        sum += bytes;
+        if (taken > 0 && sum > COMMIT_BYTES)
+            break;
+    }
+    return taken;
+}
+
+static CH_WAITS struct base_status commit_send(struct importing *im, qry_mutation **upserts,
+                                               size_t count)
+{
+    /* A commit that happened twice would make more ids, or might overtake a duplicate. */
+    bool repeatable = !im->makes_ids && !im->duplicates.count;
+    struct base_status status;
+
+    do
+        status = cli_db_commit(&im->t.db, upserts, count);
+    while (im->t.run.kind && cli_db_retries(&im->t.db, &im->t.run, &status, repeatable));
+    if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
+        status.code != BASE_PERMISSION_DENIED && status.code != BASE_FAILED_PRECONDITION)
+        im->unsure += count;
+    qry_run_fail(&im->t.run, base_status_copy(&status));
+    return status;
+}
+
 /* A batch that has waited for its turn is not sent after a failure. */
 static CH_WAITS struct base_status commit(void *self, qry_mutation **upserts, size_t count)
 {
     struct importing *im = self;
+    size_t done = 0;
 
     BASE_TRY(ch_outcome_status(ch_sem_acquire(&im->commits, 1, CH_NEVER), "wait for a commit"));
     struct base_status status = qry_run_check(&im->t.run);
 
-    if (!base_failed(status)) {
-        /* A commit that happened twice would make more ids, or might overtake a duplicate. */
-        bool repeatable = !im->makes_ids && !im->duplicates.count;
+    while (!base_failed(status) && done < count) {
+        size_t part = commit_count(im, upserts + done, count - done);
 
-        do
-            status = cli_db_commit(&im->t.db, upserts, count);
-        while (im->t.run.kind && cli_db_retries(&im->t.db, &im->t.run, &status, repeatable));
-        if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
-            status.code != BASE_PERMISSION_DENIED && status.code != BASE_FAILED_PRECONDITION)
-            im->unsure += count;
-        qry_run_fail(&im->t.run, base_status_copy(&status));
+        status = commit_send(im, upserts + done, part);
+        done += base_failed(status) ? 0 : part;
     }
+    im->unsure += base_failed(status) ? done : 0; /* the run counts only whole batches */
     ch_sem_release(&im->commits, 1);
     return status;
+}
+
+static CH_WAITS struct base_status folder_find(struct importing *im)
+{
+    const struct cli_transfer *t = &im->t;
+    struct base_status status =
+        qry_import_find(t->store, t->path, &t->db.cli->arena, &im->importer.files);
+    struct base_status foreign =
+        base_failed(status) ? cli_foreign_file_check(t->path) : BASE_STATUS_OK;
+
+    if (!base_failed(foreign))
+        return base_status_wrap(
+            status, "a name without .csv, .tsv or .jsonl must be an export's directory");
+    base_status_free(&status);
+    return foreign;
 }
 
 /* With duplicates, one commit is in flight, so that a key's last entity stays. A further worker
@@ -123,12 +189,7 @@ static CH_WAITS struct base_status read_all(struct importing *im, bool checking)
     t->progress = (struct cli_progress){ t->db.cli->env, checking ? "checking" : "importing" };
     t->run.total = t->run.done; /* as the check has counted */
     t->run.done = t->run.bytes = 0;
-    if (im->is_folder)
-        BASE_TRY(base_status_wrap(
-            qry_import_find(t->store, t->path, &t->db.cli->arena, &im->importer.files),
-            "a name without .csv, .tsv or .jsonl must be an export's directory"));
-    else
-        BASE_TRY(cli_source_start(&im->source));
+    BASE_TRY(im->is_folder ? folder_find(im) : cli_source_start(&im->source));
     t->run.total_bytes = im->is_folder ? im->importer.files.bytes : im->source.size;
     return qry_importer_run(&im->importer);
 }
@@ -273,14 +334,51 @@ static bool can_repeat(const struct importing *im)
             stat(im->t.path, &file) == 0 && S_ISREG(file.st_mode));
 }
 
+/* Their entries count towards an entity's limits. The other checks need no cluster. */
+static CH_WAITS struct base_status indexes_fetch(struct importing *im)
+{
+    Strata__Queryapi__V1__ListRequest request = STRATA__QUERYAPI__V1__LIST_REQUEST__INIT;
+    Strata__Queryapi__V1__ListReply *reply;
+    struct cli_db db = im->t.db;
+    struct base_arena *arena = &db.cli->arena;
+
+    BASE_TRY(qry_check_scope(
+        &(struct qry_scope){ base_bytes_str(db.project), base_bytes_str(db.database) }));
+    request.project_id = ch_data_str(db.project);
+    request.database_id = ch_data_str(db.database);
+    db.patience = INDEXES_TIMEOUT_S * CH_S;
+    struct base_status status = cli_db_call_into(
+        &db, &strata__queryapi__v1__indexes__service.methods[STRATA__QUERYAPI__V1__INDEXES__LIST],
+        &request, arena, &reply);
+
+    if (base_failed(status)) {
+        fprintf(stderr, "note: the file is checked without the database's composite indexes: %s\n",
+                base_status_text(&status));
+        base_status_free(&status);
+        return BASE_STATUS_OK;
+    }
+    im->indexes = BASE_NEW_ARRAY(arena, struct qry_index, reply->n_indexes);
+    for (size_t i = 0; i < reply->n_indexes; i++)
+        im->index_count += base_status_drop(qry_index_of_proto(
+                               reply->indexes[i], arena, &im->indexes[im->index_count])) == BASE_OK;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status import_check(struct importing *im, bool dry_run)
+{
+    BASE_TRY(import_open(im));
+    if (im->is_folder && !dry_run)
+        return BASE_STATUS_OK;
+    BASE_TRY(indexes_fetch(im));
+    return check_all(im);
+}
+
 static CH_WAITS struct base_status import(struct importing *im, const struct cli_args *args,
                                           bool dry_run)
 {
     const struct cli_schema *schema = &im->schema;
-    struct base_status status = import_open(im);
+    struct base_status status = import_check(im, dry_run);
 
-    if (!base_failed(status) && (dry_run || !im->is_folder))
-        status = check_all(im);
     for (size_t i = 0; i < schema->note_count; i++)
         fprintf(stderr, "note: %s\n", schema->notes[i]);
     BASE_TRY(base_status_wrap(status, "nothing is stored"));

@@ -3,13 +3,9 @@
 #include "attempts.h"
 #include "build/backfill.h"
 #include "index/entries.h"
+#include "queryapi/weight.h"
 #include "run/fence.h"
 #include "upkeep/upkeep.h"
-
-/* An entity's rows do not grow beyond this, so that one commit can delete them. There each row also
- * has its group, which is shorter than its key. Indexes that are built later add 2 MiB, and
- * inner keys 10 MiB with their groups (index/extras.h). */
-enum { ROWS_BYTES_MAX = TXN_COMMIT_MAX / 8 * 3 };
 
 static void reserve_writes(struct qry_committing *c, size_t more)
 {
@@ -80,10 +76,9 @@ static struct base_status add_writes(struct qry_committing *c, struct qry_change
     int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value, &new, extras) : 0;
     int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_value, &old, extras) : 0;
     int64_t limited = bytes_of(row.key.key, row.value, &new, QRY_USERS);
-    if (limited > ROWS_BYTES_MAX &&
+    if (limited > QRY_ROWS_BYTES_MAX &&
         limited > bytes_of(row.key.key, old_value, &old, extras & QRY_USERS))
-        return BAD("entity %s and its index entries have more than %d MiB",
-                   qry_key_show(arena, change->key), ROWS_BYTES_MAX >> 20);
+        return qry_too_heavy(change->key, arena);
     c->grown += new_bytes - old_bytes;
     reserve_writes(c, old.count + new.count + 1);
     size_t before = c->write_count + 1;

@@ -93,60 +93,74 @@ struct base_bytes cli_frame_label_name(struct base_arena *arena, const struct cl
 
 /* ---- pandas' to_json ---- */
 
-/* The first column, if all members are objects with the same labels. Otherwise NULL. */
-static const qry_entity *labels_of(const qry_entity *frame)
+/* The object may be far larger than an entity, so it is never parsed. Its rows are, later. */
+struct frame {
+    struct cli_json_member *columns;
+    size_t count, rows;
+    bool numbered; /* the labels are row numbers */
+};
+
+static struct base_bytes unquoted(struct base_bytes name)
 {
-    const qry_entity *first = NULL;
-
-    for (size_t i = 0; i < frame->n_properties; i++) {
-        if (frame->properties[i]->value->value_type_case != VALUE(ENTITY_VALUE))
-            return NULL;
-        const qry_entity *column = frame->properties[i]->value->entity_value;
-
-        first = first ? first : column;
-        if (column->n_properties != first->n_properties)
-            return NULL;
-        for (size_t k = 0; k < column->n_properties; k++)
-            if (!base_bytes_eq(ch_bytes_of(column->properties[k]->key),
-                               ch_bytes_of(first->properties[k]->key)))
-                return NULL;
-    }
-    return first;
+    return base_bytes(name.data + 1, name.len - 2);
 }
 
-static bool are_row_numbers(const qry_entity *labels)
+static bool is_row_number(struct base_bytes label)
 {
-    for (size_t i = 0; i < labels->n_properties; i++) {
-        struct base_bytes label = ch_bytes_of(labels->properties[i]->key);
-        struct cli_numeral numeral;
+    struct cli_numeral numeral;
 
-        if (!cli_numeral_read(label, false, &numeral) || numeral.is_double || numeral.is_code ||
-            numeral.mark || label.data[0] > '9' || label.data[0] < '0')
+    return cli_numeral_read(label, false, &numeral) && !numeral.is_double && !numeral.is_code &&
+           !numeral.mark && label.data[0] >= '0' && label.data[0] <= '9';
+}
+
+/* Whether `column` is an object with the labels of the first column. */
+static bool labels_match(struct frame *frame, struct base_bytes column)
+{
+    struct base_bytes first = frame->columns[0].value;
+
+    for (frame->rows = 0;; frame->rows++) {
+        struct cli_json_member wanted = cli_json_member_take(&first),
+                               cell = cli_json_member_take(&column);
+
+        if (wanted.value.len == 0 || cell.value.len == 0)
+            return wanted.value.len == cell.value.len && base_bytes_eq_str(column, "}");
+        if (!base_bytes_eq(wanted.name, cell.name))
+            return false;
+        if (frame->count == 1)
+            frame->numbered &= is_row_number(unquoted(cell.name));
+    }
+}
+
+/* Whether all members are objects with the same labels. */
+static bool frame_read(struct base_arena *arena, struct base_bytes text, struct frame *frame)
+{
+    *frame = (struct frame){ .numbered = true };
+    while (frame->count <= CLI_COLUMNS_MAX) {
+        struct cli_json_member column = cli_json_member_take(&text);
+
+        if (column.value.len == 0)
+            break;
+        BASE_GROW(arena, frame->columns, frame->count);
+        frame->columns[frame->count++] = column;
+        if (column.value.data[0] != '{' || !labels_match(frame, column.value))
             return false;
     }
-    return labels->n_properties > 0;
+    frame->numbered &= frame->rows > 0;
+    return frame->count > 0 && base_bytes_eq_str(text, "}");
 }
 
 /* It copies the names and values as they are spelled, so that no digit is lost on the way. */
-static CH_WAITS struct base_status rows_write(FILE *to, struct base_arena *arena,
-                                              struct base_bytes text, const qry_entity *frame,
+static CH_WAITS struct base_status rows_write(FILE *to, struct frame *frame,
                                               struct base_bytes label_name)
 {
-    const qry_entity *labels = frame->properties[0]->value->entity_value;
-    struct cli_json_member *columns =
-        BASE_NEW_ARRAY(arena, struct cli_json_member, frame->n_properties);
-    bool numbers = are_row_numbers(labels);
-
-    for (size_t i = 0; i < frame->n_properties; i++)
-        columns[i] = cli_json_member_take(&text);
-    for (size_t row = 0; row < labels->n_properties; row++) {
-        for (size_t i = 0; i < frame->n_properties; i++) {
-            struct cli_json_member cell = cli_json_member_take(&columns[i].value);
+    for (size_t row = 0; row < frame->rows; row++) {
+        for (size_t i = 0; i < frame->count; i++) {
+            struct cli_json_member cell = cli_json_member_take(&frame->columns[i].value);
 
             if (i == 0)
                 fprintf(to, "{\"%.*s\":%.*s", BASE_FMT(label_name),
-                        BASE_FMT(numbers ? ch_bytes_of(labels->properties[row]->key) : cell.name));
-            fprintf(to, ",%.*s:%.*s", BASE_FMT(columns[i].name), BASE_FMT(cell.value));
+                        BASE_FMT(frame->numbered ? unquoted(cell.name) : cell.name));
+            fprintf(to, ",%.*s:%.*s", BASE_FMT(frame->columns[i].name), BASE_FMT(cell.value));
         }
         fputs("}\n", to);
         BASE_TRY(cli_import_pause());
@@ -174,33 +188,27 @@ struct base_status cli_frame_transpose(struct cli_reader *reader, struct cli_sch
                                        struct base_arena *arena, bool *transposed)
 {
     const char *orient = schema->flags->orient;
-    qry_value *object = NULL;
+    struct frame frame;
 
     if (orient && strcmp(orient, "records") == 0)
         return BASE_STATUS_OK;
-    struct base_bytes text = only_object(reader, arena);
-
-    if (text.len > 0 && base_status_drop(cli_value_of_json(arena, text, &object)) != BASE_OK)
-        return BASE_STATUS_OK;
-    const qry_entity *frame = object ? object->entity_value : NULL,
-                     *labels = frame ? labels_of(frame) : NULL;
+    bool labels = frame_read(arena, only_object(reader, arena), &frame);
 
     if (!labels && orient)
         return BAD("--orient columns needs one JSON object, whose members are objects with the "
                    "same names in the same order");
-    if (!labels || (!orient && !are_row_numbers(labels))) {
+    if (!labels || (!orient && !frame.numbered)) {
         if (labels)
             cli_schema_note(schema, "the object is stored as one entity; if its members are "
                                     "columns, as from pandas, --orient columns stores their rows");
         return BASE_STATUS_OK;
     }
-    struct cli_csv_cell *header = BASE_NEW_ARRAY(arena, struct cli_csv_cell, frame->n_properties);
+    struct cli_csv_cell *header = BASE_NEW_ARRAY(arena, struct cli_csv_cell, frame.count);
     FILE *rows;
 
-    for (size_t i = 0; i < frame->n_properties; i++)
-        header[i].text = ch_bytes_of(frame->properties[i]->key);
-    struct base_bytes name =
-        cli_frame_label_name(arena, header, frame->n_properties, &(unsigned){ 0 });
+    for (size_t i = 0; i < frame.count; i++)
+        header[i].text = unquoted(frame.columns[i].name);
+    struct base_bytes name = cli_frame_label_name(arena, header, frame.count, &(unsigned){ 0 });
 
     if (!orient)
         cli_schema_note(schema,
@@ -212,5 +220,5 @@ struct base_status cli_frame_transpose(struct cli_reader *reader, struct cli_sch
     fclose(reader->file);
     reader->file = rows;
     *transposed = true;
-    return rows_write(rows, arena, text, frame, name);
+    return rows_write(rows, &frame, name);
 }

@@ -15,6 +15,7 @@
 #include "base/heap.h"
 #include "chassis/fiber.h"
 #include "data/csv.h"
+#include "foreign.h"
 
 #define SPOOL "a temporary file; TMPDIR names their directory"
 #define WESTERN "WINDOWS-1252"
@@ -261,9 +262,7 @@ static CH_WAITS struct base_status pass_run(struct pass *pass, bool seekable, co
     BASE_TRY(bytes_fill(pass, &len));
     struct base_bytes head = base_bytes(pass->bytes, len);
 
-    if (base_bytes_starts_with(head, BASE_BYTES_LIT("PK\3\4")) ||
-        base_bytes_starts_with(head, BASE_BYTES_LIT("\xd0\xcf\x11\xe0")))
-        return BAD("it is a workbook or a ZIP archive; save or unpack the table as CSV");
+    BASE_TRY(cli_foreign_check(head));
     encoding = encoding ? encoding : wide_encoding(head);
     if (!seekable || pass->packed || encoding)
         BASE_TRY(cli_spool_open(&pass->to));

@@ -180,9 +180,9 @@ static size_t token_end(struct base_bytes text, size_t at)
 {
     if (text.data[at++] != '"')
         return at;
-    while (text.data[at] != '"')
+    while (at < text.len && text.data[at] != '"')
         at += text.data[at] == '\\' ? 2 : 1;
-    return at + 1;
+    return at < text.len ? at + 1 : text.len;
 }
 
 /* Takes a punctuation mark, and the name or value that follows it. */
@@ -190,10 +190,10 @@ static struct base_bytes part_take(struct base_bytes *rest)
 {
     size_t from = 1, end, at;
 
-    while (isspace(rest->data[from]))
+    while (from < rest->len && isspace(rest->data[from]))
         from++;
     at = end = from;
-    for (size_t depth = 0; depth > 0 || !strchr(",:}", rest->data[at]);) {
+    for (size_t depth = 0; at < rest->len && (depth > 0 || !strchr(",:}", rest->data[at]));) {
         uint8_t c = rest->data[at];
 
         depth += c == '{' || c == '[';
@@ -209,9 +209,20 @@ static struct base_bytes part_take(struct base_bytes *rest)
 
 struct cli_json_member cli_json_member_take(struct base_bytes *rest)
 {
-    struct base_bytes name = part_take(rest);
+    struct cli_json_member member = { 0 };
+    struct base_bytes at = *rest;
 
-    return (struct cli_json_member){ name, part_take(rest) };
+    if (at.len == 0 || (at.data[0] != '{' && at.data[0] != ','))
+        return member;
+    bool first = at.data[0] == '{';
+
+    member.name = part_take(&at);
+    if (member.name.len >= 2 && member.name.data[0] == '"' && at.len > 0 && at.data[0] == ':' &&
+        token_end(member.name, 0) == member.name.len)
+        member.value = part_take(&at);
+    if (member.value.len > 0 || (first && member.name.len == 0 && base_bytes_eq_str(at, "}")))
+        *rest = at;
+    return member;
 }
 
 struct base_bytes cli_json_number_take(struct base_bytes *rest)

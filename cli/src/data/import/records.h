@@ -19,12 +19,14 @@ enum cli_json_state { CLI_JSON_START, CLI_JSON_LINES, CLI_JSON_ARRAY, CLI_JSON_E
 struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_state *state,
                                    struct base_bytes *object) BASE_MUST_CHECK;
 
-/* ---- the spelling of valid JSON, which its parser does not keep; results are borrowed ---- */
+/* ---- the spelling of JSON, which its parser does not keep; results are borrowed ---- */
 
 struct cli_json_member {
     struct base_bytes name, value; /* with their quotes */
 };
-/* Takes the next member of an object, which must have one more. *rest is first the object. */
+/* Takes the next member of an object. *rest is first the object, and "}" after its last member. The
+ * value is empty if there is no further member, or if the object is malformed. Only the punctuation
+ * around the member is checked. */
 struct cli_json_member cli_json_member_take(struct base_bytes *rest);
 /* Takes the next number, at any depth. Empty: there is none. */
 struct base_bytes cli_json_number_take(struct base_bytes *rest);

@@ -284,6 +284,7 @@ static struct base_status rest_next(struct cli_source *source, struct base_arena
     BASE_TRY(cli_read_object(&source->reader, &source->json, &text));
     if (text.len == 0)
         return BASE_STATUS_OK;
+    BASE_TRY(cli_json_size_check(text));
     return base_status_wrap(ch_proto_from_json(&google__datastore__v1__entity__descriptor, text,
                                                arena, (ProtobufCMessage **)entity),
                             "it is not one Entity of the REST API, as strata export writes them");
@@ -309,7 +310,7 @@ static bool is_rest(struct cli_source *source, struct base_arena *arena)
 
     cli_reader_rewind(&source->reader);
     if (base_status_drop(cli_read_object(&source->reader, &source->json, &text)) != BASE_OK ||
-        text.len == 0)
+        text.len == 0 || base_status_drop(cli_json_size_check(text)) != BASE_OK)
         return false;
     if (base_status_drop(cli_value_of_json(arena, text, &object)) != BASE_OK)
         return base_status_drop(ch_proto_from_json(&google__datastore__v1__entity__descriptor, text,
