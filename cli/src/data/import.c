@@ -153,21 +153,6 @@ static CH_WAITS struct base_status commit(void *self, qry_mutation **upserts, si
     return status;
 }
 
-static CH_WAITS struct base_status folder_find(struct importing *im)
-{
-    const struct cli_transfer *t = &im->t;
-    struct base_status status =
-        qry_import_find(t->store, t->path, &t->db.cli->arena, &im->importer.files);
-    struct base_status foreign =
-        base_failed(status) ? cli_foreign_file_check(t->path) : BASE_STATUS_OK;
-
-    if (!base_failed(foreign))
-        return base_status_wrap(
-            status, "a name without .csv, .tsv or .jsonl must be an export's directory");
-    base_status_free(&status);
-    return foreign;
-}
-
 /* With duplicates, one commit is in flight, so that a key's last entity stays. A further worker
  * reads the next batch meanwhile. */
 static CH_WAITS struct base_status read_all(struct importing *im, bool checking)
@@ -189,7 +174,12 @@ static CH_WAITS struct base_status read_all(struct importing *im, bool checking)
     t->progress = (struct cli_progress){ t->db.cli->env, checking ? "checking" : "importing" };
     t->run.total = t->run.done; /* as the check has counted */
     t->run.done = t->run.bytes = 0;
-    BASE_TRY(im->is_folder ? folder_find(im) : cli_source_start(&im->source));
+    if (im->is_folder)
+        BASE_TRY(base_status_wrap(
+            qry_import_find(t->store, t->path, &t->db.cli->arena, &im->importer.files),
+            "a name without .csv, .tsv or .jsonl must be an export's directory"));
+    else
+        BASE_TRY(cli_source_start(&im->source));
     t->run.total_bytes = im->is_folder ? im->importer.files.bytes : im->source.size;
     return qry_importer_run(&im->importer);
 }
@@ -211,8 +201,12 @@ static CH_WAITS struct base_status duplicates_judge(struct importing *im)
 
     /* Scripts rely on the last row of a column __key__ being stored. */
     if (im->flags.key && !im->keep_last)
-        return BAD("%s: %s; --keep-last stores the last entity of each key",
-                   cli_source_name(&im->source), text);
+        return BAD("%s: %s; --keep-last stores the last entity of each key%s",
+                   cli_source_name(&im->source), text,
+                   im->source.translator.dialect == CLI_DYNAMODB && !im->flags.parent
+                       ? "; if the table has a sort key, give --parent KIND:PARTITION_KEY --key "
+                         "SORT_KEY"
+                       : "");
     cli_schema_note(&im->schema, "%s; the last entity of each key is kept", text);
     return BASE_STATUS_OK;
 }
@@ -242,22 +236,38 @@ static bool is_file(const struct cli_transfer *t, enum cli_format *format)
            (*format != CLI_FORMAT_ANY || has_ending(t->path, "txt|gz") || !S_ISREG(file.st_mode));
 }
 
+/* Forgets all that a reading has found. */
+static void import_reset(struct importing *im)
+{
+    free(im->schema.spelled);
+    cli_duplicates_free(&im->duplicates);
+    im->schema = (struct cli_schema){ &im->t.db.cli->arena, &im->flags, im->t.db.name_space };
+    im->duplicates = (struct cli_duplicates){ KEYS_IN_MEMORY };
+    im->t.run = (struct qry_run){ { im->t.db.cli->env }, .tell = progress_show, .self = im };
+    im->at_entity = im->makes_ids = false;
+    im->heaviest = 0;
+}
+
 /* Call import_close even after a failure. */
 static CH_WAITS struct base_status import_open(struct importing *im)
 {
     const struct cli_import_flags *flags = &im->flags;
 
-    im->schema = (struct cli_schema){ &im->t.db.cli->arena, flags, im->t.db.name_space };
+    import_reset(im);
     im->source = (struct cli_source){ im->t.path, .schema = &im->schema };
-    im->duplicates.capacity = KEYS_IN_MEMORY;
-    im->t.run = (struct qry_run){ { im->t.db.cli->env }, .tell = progress_show, .self = im };
     im->is_folder = !is_file(&im->t, &im->source.format);
+    /* A file output-N of an export begins with a checksum, which may look like any format. */
     if (!im->is_folder)
         BASE_TRY(cli_source_open(&im->source));
+    else if (fnmatch("?(*/)output-+([0-9])", im->t.path, FNM_EXTMATCH) != 0)
+        BASE_TRY(base_status_wrap(cli_foreign_file_check(im->t.path), "%s", im->t.path));
     if ((im->is_folder || im->source.format == CLI_FORMAT_REST) &&
         (flags->kind || flags->key || flags->types || flags->unindexed))
         return BAD("--kind, --key, --types and --unindexed are for .csv, .tsv and plain JSON "
                    "files; --kinds chooses among the entities of an export");
+    if (im->is_folder && (flags->from || flags->schema || flags->no_header || flags->columns))
+        return BAD("--from, --schema, --no-header and --columns are for files whose names end in "
+                   ".json, .jsonl, .csv, .tsv or .txt, and for - as the path");
     return BASE_STATUS_OK;
 }
 
@@ -364,12 +374,29 @@ static CH_WAITS struct base_status indexes_fetch(struct importing *im)
     return BASE_STATUS_OK;
 }
 
+/* Scripts rely on what the plain reading stores. So a file is read in the dialect that it shows
+ * only if a flag says so, or if it cannot be imported as plain JSON. */
 static CH_WAITS struct base_status import_check(struct importing *im, bool dry_run)
 {
-    BASE_TRY(import_open(im));
+    const struct cli_source *source = &im->source;
+    struct base_status status = import_open(im);
+
     if (im->is_folder && !dry_run)
-        return BASE_STATUS_OK;
-    BASE_TRY(indexes_fetch(im));
+        return status;
+    bool opened = !base_failed(status);
+
+    if (opened) {
+        BASE_TRY(indexes_fetch(im));
+        status = check_all(im);
+    }
+    if (status.code != BASE_INVALID_ARGUMENT || source->transposed ||
+        (source->sign != CLI_MONGODB && source->sign != CLI_DYNAMODB))
+        return status;
+    base_status_drop(qry_run_end(&im->t.run, status));
+    import_reset(im);
+    BASE_TRY(cli_source_translate(&im->source));
+    if (!opened)
+        BASE_TRY(indexes_fetch(im));
     return check_all(im);
 }
 
@@ -402,24 +429,60 @@ static const char *list_of(struct cli *cli, const struct cli_args *args, const c
     return cli_has(args, flag) ? cli_list(args, flag, &cli->arena) : NULL;
 }
 
-static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
+static struct cli_import_flags flags_of(struct cli *cli, const struct cli_args *args)
 {
     const char *infer = cli_text(args, "--infer", NULL);
-    struct importing im = {
-        .flags = { cli_text(args, "--kind", NULL), cli_text(args, "--key", NULL),
-                   list_of(cli, args, "--types"), list_of(cli, args, "--unindexed"),
-                   cli_text(args, "--encoding", NULL), cli_text(args, "--decimal", NULL),
-                   cli_text(args, "--date-order", NULL), cli_text(args, "--separator", NULL),
-                   (uint64_t)cli_number(args, "--header-line", 0), cli_text(args, "--orient", NULL),
-                   infer && strcmp(infer, "cell") == 0 },
-        .keep_last = cli_has(args, "--keep-last")
+    struct cli_import_flags flags = {
+        .kind = cli_text(args, "--kind", NULL),
+        .key = cli_text(args, "--key", NULL),
+        .types = list_of(cli, args, "--types"),
+        .unindexed = list_of(cli, args, "--unindexed"),
+        .encoding = cli_text(args, "--encoding", NULL),
+        .decimal = cli_text(args, "--decimal", NULL),
+        .date_order = cli_text(args, "--date-order", NULL),
+        .separator = cli_text(args, "--separator", NULL),
+        .header_line = (uint64_t)cli_number(args, "--header-line", 0),
+        .orient = cli_text(args, "--orient", NULL),
+        .per_cell = infer && strcmp(infer, "cell") == 0,
+        .nested = infer && strcmp(infer, "nested") == 0,
+        .columns = list_of(cli, args, "--columns"),
+        .parent = cli_text(args, "--parent", NULL),
+        .from = cli_text(args, "--from", NULL),
+        .schema = cli_text(args, "--schema", NULL),
     };
-    const char *separator = im.flags.separator;
-    bool dry_run = cli_has(args, "--dry-run");
+
+    flags.no_header = cli_has(args, "--no-header") || (flags.columns && !flags.header_line);
+    return flags;
+}
+
+/* NULL: the flags go together. */
+static const char *flags_fault(const struct cli_import_flags *flags)
+{
+    const char *separator = flags->separator;
 
     if (separator && strcmp(separator, "tab") != 0 &&
         (strlen(separator) != 1 || *separator < '\t' || strchr("\" \r\n", *separator)))
-        return cli_usage(args, "--separator takes one character such as \";\", or the word tab");
+        return "--separator takes one character such as \";\", or the word tab";
+    if (flags->no_header && flags->header_line)
+        return "--no-header and --header-line contradict each other";
+    if (flags->parent && (!flags->kind || fnmatch("[!:]*:?*", flags->parent, 0) != 0))
+        return "--parent takes KIND:COLUMN, such as Customer:customer_id, and needs --kind";
+    if (flags->from && strcmp(flags->from, "bigquery") == 0 && !flags->schema)
+        return "--from bigquery needs --schema, with the output of bq show --schema";
+    if (flags->from && strcmp(flags->from, "bigquery") != 0 && flags->schema)
+        return "--schema is only for --from bigquery";
+    return NULL;
+}
+
+static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
+{
+    struct importing im = { .flags = flags_of(cli, args),
+                            .keep_last = cli_has(args, "--keep-last") };
+    const char *fault = flags_fault(&im.flags);
+    bool dry_run = cli_has(args, "--dry-run");
+
+    if (fault)
+        return cli_usage(args, "%s", fault);
     int failed = cli_transfer_open(&im.t, cli, args);
 
     if (failed)
@@ -440,13 +503,21 @@ const struct cli_command cli_import_commands[] = {
       CLI_FLAGS(
           { "--kind", CLI_TEXT, "KIND", "The kind of rows that have no full key." },
           { "--key", CLI_TEXT, "COLUMN", "The column of IDs or names." },
+          { "--parent", CLI_TEXT, "KIND:COLUMN",
+            "The kind of each entity's parent, and the column of its IDs or names." },
+          { "--from", CLI_CHOICE, "json|mongodb|dynamodb|bigquery",
+            "Whether a JSON file is plain, or has the types of another database." },
+          { "--schema", CLI_PATH, "FILE",
+            "The output of bq show --schema, for the types of a JSON file from BigQuery." },
           { "--types", CLI_LIST, "NAME:TYPE,...",
             "The types of these columns: text, integer, double, boolean, timestamp, blob, key, "
-            "point or json." },
-          { "--infer", CLI_CHOICE, "column|cell",
-            "Whether each column gets one type, which is the default, or each cell its own." },
+            "point or json. A name such as offer.price reaches into objects." },
+          { "--infer", CLI_CHOICE, "column|nested|cell",
+            "Whether each column gets one type, which is the default, or also each property inside "
+            "objects and arrays, or each cell its own." },
           { "--unindexed", CLI_LIST, "NAME,...", "Exclude these columns from indexes." },
-          { "--dry-run", CLI_SWITCH, NULL, "Show types and counts, and store nothing." },
+          { "--dry-run", CLI_SWITCH, NULL,
+            "Check the file, show types and counts, and store nothing." },
           { "--keep-last", CLI_SWITCH, NULL,
             "Accept rows with the same value in the --key column, and store the last of them." },
           { "--decimal", CLI_CHOICE, "point|comma", "The decimal mark." },
@@ -457,6 +528,11 @@ const struct cli_command cli_import_commands[] = {
           { "--separator", CLI_TEXT, "CHAR",
             "The character between columns, or the word tab. By default it is detected." },
           { "--header-line", CLI_NUMBER, "N", "The line that names the columns.", 1, INT32_MAX },
+          { "--no-header", CLI_SWITCH, NULL,
+            "The table has no header. Its columns are column1, column2 and so on." },
+          { "--columns", CLI_LIST, "NAME,...",
+            "The names of the columns of a table without a header. With --header-line, they "
+            "replace that line's." },
           { "--orient", CLI_CHOICE, "records|columns",
             "Whether a single JSON object is a row, or has a member for each column, as from "
             "pandas. By default it is detected." },

@@ -86,7 +86,7 @@ __key__,a\n1,03/04/2026|--types a:timestamp --date-order mdy|imported|"a": "2026
 {"__key__": 1, "a": true, "b": 2}{"__key__": 2, "a": 0.5, "b": 0.5}||several types|"a": true, "b": 2.0|"a": 0.5, "b": 0.5
 {"__key__": 1, "a": 9007199254740993}{"__key__": 2, "a": 0.5}||stay integers|"a": 9007199254740993|"a": 0.5
 {"__key__": 1, "a": 2}{"__key__": 2, "a": 0.5}|--infer cell|imported|"a": 2|"a": 0.5
-{"__key__": 1, "s": "\\"}1e-999", "a": [{"b": 1e-999}]}||in column a, a double rounds 1e-999 to 0.0|"s": "\"}1e-999", "a": [{"b": 0.0}]|
+{"__key__": 1, "s": "\\"}1e-999", "a": [{"b": 1e-999}]}||in column a.b, a double rounds 1e-999 to 0.0; --types a.b:text|"s": "\"}1e-999", "a": [{"b": 0.0}]|
 {"__key__": 1, "a" : 1.10 }|--types a:text|imported|"a": "1.10"|
 __key__,a,b\n1,5,true\n2,x,1.5|--infer cell|imported|"a": 5, "b": true|"a": "x", "b": 1.5
 __key__,a\n1,1.1\n2,1.10||in column a, 1.1 and 1.10 become the same number; --types a:text|"a": 1.1|"a": 1.1
@@ -144,10 +144,18 @@ shows 'n: 9000' gql 'SELECT COUNT(*) AS n FROM Many'
 { head -2001 many.csv; echo 2000,new; } >again.csv
 shows 'imported 2000 entities' import again.csv --kind Many
 shows '"new"' get Many/2000
-# The service refuses an entity with so many index entries.
+# The service would refuse an entity with so many index entries.
 { seq -f '{"a": %g}' 2000; echo "{\"a\": [$(seq -s, 30000)]}"; } >refused.jsonl
-refuses '2000 entities are stored, but not the rest' import refused.jsonl --kind Refused
-shows 'n: 2000' gql 'SELECT COUNT(*) AS n FROM Refused'
+refuses 'nothing is stored: refused.jsonl, line 2001' import refused.jsonl --kind Refused
+shows 'n: 0' gql 'SELECT COUNT(*) AS n FROM Refused'
+# Only a dry run checks a managed export first. Here a composite index makes its last entity too large.
+shows 'imported 1' import - --kind Pairs <<<"{\"a\": [$(seq -s, 150)], \"b\": [$(seq -s, 150)]}"
+shows 'exported 9001' export partial --kinds Many,Pairs
+put index.yaml 'indexes:\n- kind: Pairs\n  properties:\n  - name: a\n  - name: b\n'
+shows ready index load index.yaml --project partial
+refuses 'more than 20000 index entries' import partial --project partial --dry-run
+refuses '9000 entities are stored, but not the rest' import partial --project partial
+shows 'n: 9000' gql 'SELECT COUNT(*) AS n FROM Many' --project partial
 
 good=$(printf '1,2\\n%.0s' {1..2100}) # more than one commit
 while IFS='|' read -r wanted file text flags; do

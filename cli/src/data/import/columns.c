@@ -13,6 +13,11 @@ const char *cli_cell_shown(struct base_arena *arena, struct base_bytes text)
                                 : cli_one_line(arena, text);
 }
 
+const char *cli_value_shown(struct base_arena *arena, const qry_value *value)
+{
+    return cli_cell_shown(arena, base_bytes_str(cli_value_show(arena, value, NULL, false)));
+}
+
 void cli_schema_note_add(struct cli_schema *schema, const char *note)
 {
     BASE_GROW(schema->arena, schema->notes, schema->note_count);
@@ -21,28 +26,56 @@ void cli_schema_note_add(struct cli_schema *schema, const char *note)
 
 /* ---- names and flags ---- */
 
-struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
-                                     struct cli_column **column)
+/* The slot that has the name, or else the empty one for it. */
+static struct cli_column **slot_of(struct cli_schema *schema, struct cli_column_set *set,
+                                   struct base_bytes name)
 {
     size_t at = base_hash(name.data, name.len, 0) % SLOTS;
 
-    if (!schema->by_hash)
-        schema->by_hash = BASE_NEW_ARRAY(schema->arena, struct cli_column *, SLOTS);
-    while (schema->by_hash[at] && !base_bytes_eq(schema->by_hash[at]->name, name))
+    if (!set->by_hash)
+        set->by_hash = BASE_NEW_ARRAY(schema->arena, struct cli_column *, SLOTS);
+    while (set->by_hash[at] && !base_bytes_eq(set->by_hash[at]->name, name))
         at = (at + 1) % SLOTS;
-    *column = schema->by_hash[at];
+    return &set->by_hash[at];
+}
+
+static struct cli_column *column_add(struct cli_schema *schema, struct cli_column_set *set,
+                                     struct base_bytes name)
+{
+    struct cli_column *column = BASE_NEW(schema->arena, struct cli_column);
+
+    column->name = base_bytes_dup(schema->arena, name);
+    column->is_inner = set == &schema->inner;
+    column->spelling.name_space = schema->name_space;
+    BASE_GROW(schema->arena, set->columns, set->count);
+    return set->columns[set->count++] = column;
+}
+
+struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
+                                     struct cli_column **column)
+{
+    struct cli_column **slot = slot_of(schema, &schema->outer, name);
+
+    *column = *slot;
     if (*column)
         return BASE_STATUS_OK;
     if (name.len > QRY_NAME_MAX)
         return BAD("a property's name is longer than %d bytes", QRY_NAME_MAX);
-    if (schema->count == CLI_COLUMNS_MAX)
+    if (schema->outer.count == CLI_COLUMNS_MAX)
         return BAD("the file has more than %d property names", CLI_COLUMNS_MAX);
-    *column = schema->by_hash[at] = BASE_NEW(schema->arena, struct cli_column);
-    (*column)->name = base_bytes_dup(schema->arena, name);
-    (*column)->spelling.name_space = schema->name_space;
-    BASE_GROW(schema->arena, schema->columns, schema->count);
-    schema->columns[schema->count++] = *column;
+    *column = *slot = column_add(schema, &schema->outer, name);
     return BASE_STATUS_OK;
+}
+
+struct cli_column *cli_schema_inner(struct cli_schema *schema, struct base_bytes name, bool named)
+{
+    if (name.len > QRY_NAME_MAX)
+        return NULL;
+    struct cli_column **slot = slot_of(schema, &schema->inner, name);
+
+    if (!*slot && schema->inner.count < (named ? CLI_COLUMNS_MAX : CLI_INNER_COLUMNS_MAX))
+        *slot = column_add(schema, &schema->inner, name);
+    return *slot;
 }
 
 struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
@@ -51,11 +84,11 @@ struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
     const char *word = base_bytes_cstr(schema->arena, cli_trimmed(name));
     size_t alike = 0;
 
-    for (size_t i = 0; i < schema->count; i++) {
-        bool exact = base_bytes_eq_str(schema->columns[i]->name, word);
+    for (size_t i = 0; i < schema->outer.count; i++) {
+        bool exact = base_bytes_eq_str(schema->outer.columns[i]->name, word);
 
-        if (exact || cli_is_word(schema->columns[i]->name, word)) {
-            *column = schema->columns[i];
+        if (exact || cli_is_word(schema->outer.columns[i]->name, word)) {
+            *column = schema->outer.columns[i];
             alike++;
         }
         if (exact)
@@ -64,6 +97,21 @@ struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
     return alike == 1
                ? BASE_STATUS_OK
                : BAD("%s: there is no column \"%s\"", flag, cli_cell_shown(schema->arena, name));
+}
+
+/* A name with a point is that of an inner column, unless a column of the file has it. */
+static struct base_status declared_find(struct cli_schema *schema, const char *flag,
+                                        struct base_bytes name, struct cli_column **column)
+{
+    struct base_status status = cli_schema_find(schema, flag, name, column);
+
+    if (!base_failed(status) || !memchr(name.data, '.', name.len))
+        return status;
+    *column = cli_schema_inner(schema, cli_trimmed(name), true);
+    if (!*column)
+        return status;
+    base_status_free(&status);
+    return BASE_STATUS_OK;
 }
 
 struct base_status cli_schema_declare(struct cli_schema *schema)
@@ -83,13 +131,17 @@ struct base_status cli_schema_declare(struct cli_schema *schema)
                        "boolean, timestamp, blob, key, point and json",
                        cli_cell_shown(schema->arena, base_bytes_str(item)));
         BASE_TRY(
-            cli_schema_find(schema, "--types", base_bytes(item, (size_t)(colon - item)), &column));
-        *column = (struct cli_column){ column->name, type, true, .is_label = column->is_label,
+            declared_find(schema, "--types", base_bytes(item, (size_t)(colon - item)), &column));
+        *column = (struct cli_column){ column->name,
+                                       type,
+                                       true,
+                                       .is_inner = column->is_inner,
+                                       .is_label = column->is_label,
                                        .spelling.name_space = schema->name_space };
     }
     while (unindexed) {
-        BASE_TRY(cli_schema_find(schema, "--unindexed", base_bytes_str(strsep(&unindexed, ",")),
-                                 &column));
+        BASE_TRY(
+            declared_find(schema, "--unindexed", base_bytes_str(strsep(&unindexed, ",")), &column));
         column->unindexed = true;
     }
     return BASE_STATUS_OK;
@@ -116,6 +168,7 @@ static void number_count(struct cli_numbers *numbers, const struct cli_numeral *
     }
     numbers->count++;
     numbers->doubles |= numeral->is_double;
+    numbers->integers |= !numeral->is_double;
     numbers->inexact |= !numeral->is_double && !double_holds(numeral->integer);
     if (numeral->mark)
         numbers->mark = numeral->mark;
@@ -161,6 +214,7 @@ static void value_survey(struct cli_column *column, const qry_value *value, uint
     enum cli_as type = cli_as_of(value);
     struct cli_numeral numeral = { .is_double = type == CLI_AS_DOUBLE };
 
+    column->jsons += type == CLI_AS_JSON;
     if (type == CLI_AS_NONE || type == CLI_AS_JSON)
         return;
     if (type == CLI_AS_INTEGER)
@@ -199,6 +253,7 @@ void cli_field_survey(struct cli_schema *schema, struct base_arena *arena,
     if (text.len == 0 || cli_is_word(text, "null") || is_na(&field->cell))
         return;
     column->cells++;
+    column->has_name |= base_bytes_eq(text, column->name);
     column->bare += !field->cell.quoted;
     column->spaced |= !field->cell.quoted && text.len < field->cell.text.len;
     bool boolean = cli_is_word(text, "true") || cli_is_word(text, "false"),
@@ -349,8 +404,8 @@ static bool na_is_null(const struct cli_schema *schema, const struct cli_column 
                                  (column->cells > 0 && column->times == column->cells));
 }
 
-static struct base_status column_decide(struct cli_schema *schema, struct cli_column *column,
-                                        bool european)
+struct base_status cli_column_decide(struct cli_schema *schema, struct cli_column *column,
+                                     bool european)
 {
     const struct cli_import_flags *flags = schema->flags;
     const char *name = cli_cell_shown(schema->arena, column->name);
@@ -364,7 +419,8 @@ static struct base_status column_decide(struct cli_schema *schema, struct cli_co
     if (flags->date_order)
         column->spelling.date_order = *flags->date_order == 'd' ? CLI_DAY_FIRST : CLI_MONTH_FIRST;
     if (!column->declared && !schema->is_export && !flags->per_cell)
-        column->type = schema->separator ? type_infer(schema, column) : json_infer(schema, column);
+        column->type = schema->separator && !column->is_inner ? type_infer(schema, column)
+                                                              : json_infer(schema, column);
     if (column->type == CLI_AS_TEXT && !column->declared && column->spaced)
         cli_schema_note(schema,
                         "spaces around the values of column %s are dropped; --types "
@@ -380,10 +436,10 @@ static void kept_nas_note(struct cli_schema *schema)
 {
     bool some_null = false;
 
-    for (size_t i = 0; i < schema->count; i++)
-        some_null |= schema->columns[i]->nas > 0 && schema->columns[i]->na_is_null;
-    for (size_t i = 0; some_null && i < schema->count; i++) {
-        const struct cli_column *column = schema->columns[i];
+    for (size_t i = 0; i < schema->outer.count; i++)
+        some_null |= schema->outer.columns[i]->nas > 0 && schema->outer.columns[i]->na_is_null;
+    for (size_t i = 0; some_null && i < schema->outer.count; i++) {
+        const struct cli_column *column = schema->outer.columns[i];
 
         if (column->nas > 0 && !column->na_is_null && !column->declared)
             cli_schema_note(schema, "NA in column %s stays text, because its texts have no quotes",
@@ -391,19 +447,19 @@ static void kept_nas_note(struct cli_schema *schema)
     }
 }
 
-struct base_status cli_schema_decide(struct cli_schema *schema, const struct cli_column *key)
+struct base_status cli_schema_decide(struct cli_schema *schema)
 {
     bool european = schema->separator == ';';
 
-    for (size_t i = 0; i < schema->count; i++) {
-        const struct cli_column *column = schema->columns[i];
+    for (size_t i = 0; i < schema->outer.count; i++) {
+        const struct cli_column *column = schema->outer.columns[i];
 
         european |= is_numeric(column, &column->comma) && column->comma.doubles &&
                     !is_numeric(column, &column->point) && column->nas == 0;
     }
-    for (size_t i = 0; i < schema->count; i++)
-        if (schema->columns[i] != key)
-            BASE_TRY(column_decide(schema, schema->columns[i], european));
+    for (size_t i = 0; i < schema->outer.count; i++)
+        if (!schema->outer.columns[i]->is_key)
+            BASE_TRY(cli_column_decide(schema, schema->outer.columns[i], european));
     kept_nas_note(schema);
     return BASE_STATUS_OK;
 }
@@ -415,7 +471,8 @@ static struct base_status cell_convert(const struct cli_schema *schema, struct b
                                        const struct cli_csv_cell *cell, qry_value **value)
 {
     struct base_bytes word = cli_trimmed(cell->text), text = cell->text;
-    bool literal = cell->quoted && (schema->some_bare || !schema->separator), null;
+    bool literal = cell->quoted && (schema->some_bare || !schema->separator || column->is_inner),
+         null;
 
     if (column->type != CLI_AS_TEXT) {
         text = word;
@@ -453,7 +510,7 @@ static struct base_status value_convert(const struct cli_schema *schema, struct 
                             &(struct cli_csv_cell){ ch_bytes_of((*value)->string_value), true },
                             value);
     if ((*value)->value_type_case != VALUE(ARRAY_VALUE) || column->type == CLI_AS_POINT)
-        return cli_cell_read(arena, base_bytes_str(cli_value_show(arena, *value, NULL, false)),
+        return cli_cell_read(arena, base_bytes_str(cli_value_show(arena, *value, NULL, true)),
                              column->type,
                              &(struct cli_spelling){ .name_space = schema->name_space }, value);
     for (size_t i = 0; i < (*value)->array_value->n_values; i++) {
@@ -474,7 +531,8 @@ struct base_status cli_field_read(const struct cli_schema *schema, struct base_a
     struct base_status status = BASE_STATUS_OK;
 
     *value = field->value;
-    if (field->value && cli_as_of(field->value) == CLI_AS_DOUBLE && column->type == CLI_AS_TEXT)
+    if (field->value && field->json.len > 0 && cli_as_of(field->value) == CLI_AS_DOUBLE &&
+        column->type == CLI_AS_TEXT)
         *value = cli_value_of_text(arena, base_bytes_dup(arena, field->json));
     else if (field->value)
         status = value_convert(schema, arena, column, value);

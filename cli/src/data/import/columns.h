@@ -9,28 +9,39 @@
 #include "data/csv.h"
 #include "spelling.h"
 
+enum {
+    CLI_INNER_COLUMNS_MAX = CLI_COLUMNS_MAX / 2, /* flags may name as many again */
+    CLI_DEPTH_MAX = 128                          /* of a walk; no entity is so deep */
+};
+
 /* The flags of `strata import` that say how to read a file. NULL and 0: not given. */
 struct cli_import_flags {
     const char *kind, *key, *types, *unindexed, *encoding, *decimal, *date_order, *separator;
     uint64_t header_line;
     const char *orient;
-    bool per_cell; /* --infer cell */
+    bool per_cell, nested; /* --infer */
+    bool no_header;
+    const char *columns, *parent, *from, *schema;
 };
 
 /* What a column's cells are, if they are read with one of the two decimal marks. */
 struct cli_numbers {
     uint64_t count;
     bool doubles, inexact; /* inexact: a double cannot hold one of the integers */
-    char mark;             /* between thousands */
-    uint64_t other_line;   /* the first cell that is no number */
+    bool integers;
+    char mark;           /* between thousands */
+    uint64_t other_line; /* the first cell that is no number */
 };
 
 struct cli_column {
     struct base_bytes name;
     enum cli_as type; /* CLI_AS_NONE: each value has its own, as in an export */
     bool declared, unindexed;
-    bool is_label;   /* of a data frame's rows; the file has no name for it */
-    bool na_is_null; /* R's NA without quotes */
+    bool is_key;             /* or that of the parent; it is not stored */
+    bool is_inner;           /* see nested.c */
+    struct cli_column *root; /* that holds an inner column; NULL until a value has been seen */
+    bool is_label;           /* of a data frame's rows; the file has no name for it */
+    bool na_is_null;         /* R's NA without quotes */
     struct cli_spelling spelling;
     /* The survey. `cells` are those that are not empty, null or NA. */
     uint64_t cells, bare, nas, booleans, jsons, times, nonfinite, ids;
@@ -38,8 +49,10 @@ struct cli_column {
     const char *ambiguous; /* a cell that is another number with each decimal mark */
     bool quoted_word;      /* a number or boolean has quotes that it does not need */
     bool quoted_json, spaced;
-    /* For losses.c. */
-    bool noted_loss, noted_null, like_versions;
+    bool has_name; /* as one of its cells */
+    /* For the notes on losses. */
+    bool noted_loss, noted_null, noted_arrays, like_versions;
+    unsigned noted_changes;
     size_t decimals;    /* of the first number that has some */
     const char *padded; /* the first number with a needless last zero */
     /* What is stored. */
@@ -51,7 +64,12 @@ struct cli_field {
     struct cli_column *column;
     struct cli_csv_cell cell;
     qry_value *value;       /* in a JSON file; `cell` is then its text, if it is one */
-    struct base_bytes json; /* the value as the file spells it */
+    struct base_bytes json; /* spells each finite number of the value, in order */
+};
+
+struct cli_column_set {
+    struct cli_column **columns, **by_hash;
+    size_t count;
 };
 
 /* Set the first three fields, and zero the rest. */
@@ -63,23 +81,29 @@ struct cli_schema {
     bool is_export; /* set before the decision */
     bool some_bare; /* if not, quotes say nothing about a cell's type */
     bool has_labels, quoted_header;
-    bool from_r; /* as its header shows; quotes then mean text, and no number has thousands */
-    struct cli_column **columns, **by_hash;
-    size_t count;
+    bool from_r;     /* as its header shows; quotes then mean text, and no number has thousands */
+    bool translated; /* from another database's JSON */
+    bool deep;       /* inferred types apply inside objects and arrays too */
+    struct cli_column_set outer, inner;
     const char **notes; /* what the user should know of how the file was read */
-    size_t note_count;
+    size_t note_count, inner_notes;
+    bool notes_cut;
     struct cli_spelled *spelled; /* for losses.c; the owner of the schema frees it */
     size_t spelled_count;
 };
 
 /* A cell or a name for a message: one short line. */
 const char *cli_cell_shown(struct base_arena *arena, struct base_bytes text);
+const char *cli_value_shown(struct base_arena *arena, const qry_value *value);
 void cli_schema_note_add(struct cli_schema *schema, const char *note);
 #define cli_schema_note(schema, ...) \
     cli_schema_note_add(schema, base_arena_printf((schema)->arena, __VA_ARGS__))
 /* Finds or adds a column. It fails for a name that is too long, or past CLI_COLUMNS_MAX. */
 struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
                                      struct cli_column **column) BASE_MUST_CHECK;
+/* The same for an inner column. NULL: it is beyond the limits, which are wider if it is `named` by a
+ * flag. */
+struct cli_column *cli_schema_inner(struct cli_schema *schema, struct base_bytes name, bool named);
 /* The column that a flag names: exactly, or else in another letter case. */
 struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
                                    struct base_bytes name,
@@ -89,13 +113,26 @@ struct base_status cli_schema_declare(struct cli_schema *schema) BASE_MUST_CHECK
 
 void cli_field_survey(struct cli_schema *schema, struct base_arena *arena,
                       const struct cli_field *field, uint64_t line);
-/* It leaves out the column `key`, which may be NULL. It fails if a column is ambiguous. */
-struct base_status cli_schema_decide(struct cli_schema *schema,
-                                     const struct cli_column *key) BASE_MUST_CHECK;
+/* It leaves out the columns of keys. It fails if a column is ambiguous. */
+struct base_status cli_schema_decide(struct cli_schema *schema) BASE_MUST_CHECK;
+/* `european`: the file shows signs of a country with decimal commas. */
+struct base_status cli_column_decide(struct cli_schema *schema, struct cli_column *column,
+                                     bool european) BASE_MUST_CHECK;
 /* *value NULL: the field is empty. `types` is the row's cell of CLI_TYPES_COLUMN, or NULL. */
 struct base_status cli_field_read(const struct cli_schema *schema, struct base_arena *arena,
                                   const struct cli_field *field, const qry_entity *types,
                                   qry_value **value) BASE_MUST_CHECK;
+
+/* ---- nested.c: the same three steps for what is inside a field ---- */
+
+void cli_nested_survey(struct cli_schema *schema, struct base_arena *arena,
+                       const struct cli_field *field, uint64_t line);
+/* After cli_schema_decide. It also fails if a flag names a column that the survey has not seen. */
+struct base_status cli_nested_decide(struct cli_schema *schema) BASE_MUST_CHECK;
+/* As cli_field_read, for the field and all inside it. With `notes`, it also notes the losses. */
+struct base_status cli_nested_read(struct cli_schema *schema, struct base_arena *arena,
+                                   const struct cli_field *field, const qry_entity *types,
+                                   bool notes, qry_value **value) BASE_MUST_CHECK;
 
 /* ---- losses.c ---- */
 

@@ -181,7 +181,7 @@ static const char *cell_loss(struct cli_schema *schema, struct base_arena *arena
     bool comma = column->spelling.decimal_comma && column->type != CLI_AS_NONE;
     const char *loss = NULL;
 
-    if (type == CLI_AS_JSON || type == CLI_AS_POINT)
+    if (type == CLI_AS_POINT)
         return json_rounding(schema, arena, text, false);
     if (type == CLI_AS_DOUBLE)
         loss = rounding(schema, text, comma ? ',' : '.', value->double_value);
@@ -213,17 +213,21 @@ void cli_losses_note(struct cli_schema *schema, struct base_arena *arena,
         loss = "a timestamp keeps only six decimals of a second";
     else if (field->value && cli_as_of(field->value) != CLI_AS_TEXT)
         loss = json_rounding(schema, arena, field->json,
-                             column->declared && column->type == CLI_AS_DOUBLE);
+                             cli_as_of(field->value) == CLI_AS_DOUBLE ||
+                                 (column->declared && column->type == CLI_AS_DOUBLE));
     else
         loss = cell_loss(schema, arena, column, text, value);
     if (!loss)
         return;
     const char *name = shown(schema, column->name);
+    /* The elements of a plain file's arrays keep their spelling only in a deep schema. */
+    bool shallow = column->is_inner && !schema->deep && !schema->separator && column->root &&
+                   base_bytes_eq(column->root->name, column->name);
 
     column->noted_loss = true;
     if (field->value && cli_as_of(field->value) == CLI_AS_JSON)
         cli_schema_note(schema, "in column %s, %s", name, loss);
     else
-        cli_schema_note(schema, "in column %s, %s; --types %s:text keeps the text", name, loss,
-                        name);
+        cli_schema_note(schema, "in column %s, %s; %s--types %s:text keeps the text", name, loss,
+                        shallow ? "--infer nested with " : "", name);
 }

@@ -7,7 +7,7 @@
 #include "data/transfer.h"
 #include "spelling.h"
 
-enum { TITLE_ROWS_MAX = 20 };
+enum { TITLE_ROWS_MAX = 20, PAGE_NAME_MAX = 32 };
 
 /* Unlike rewind, fseek keeps the error of a read. So the next read reports an error that a guess of
  * the file's layout has taken for the end. */
@@ -140,6 +140,17 @@ static struct base_status object_take(struct cli_reader *reader)
     return cli_encoding_check(base_buf_bytes(&reader->text));
 }
 
+/* `c` is the token that has been read. */
+static struct base_status object_read(struct cli_reader *reader, int c, struct base_bytes *object)
+{
+    if (c != '{')
+        return BAD("a JSON object should begin here, such as {\"name\": \"Bern\"}");
+    base_buf_clear(&reader->text);
+    BASE_TRY(object_take(reader));
+    *object = base_buf_bytes(&reader->text);
+    return BASE_STATUS_OK;
+}
+
 struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_state *state,
                                    struct base_bytes *object)
 {
@@ -147,7 +158,6 @@ struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_stat
     int c = token_next(reader, start);
 
     *object = BASE_BYTES_EMPTY;
-    base_buf_clear(&reader->text);
     if (start)
         *state = c == '[' ? CLI_JSON_ARRAY : CLI_JSON_LINES;
     if (start && c == '[')
@@ -166,17 +176,100 @@ struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_stat
         return *state == CLI_JSON_ARRAY ? BAD("the array is not closed") : BASE_STATUS_OK;
     if (*state == CLI_JSON_END)
         return BAD("text follows the end of the array");
-    if (c != '{')
-        return BAD("a JSON object should begin here, such as {\"name\": \"Bern\"}");
-    BASE_TRY(object_take(reader));
-    *object = base_buf_bytes(&reader->text);
-    return BASE_STATUS_OK;
+    return object_read(reader, c, object);
+}
+
+/* ---- the pages of a scan ---- */
+
+/* Reads a string on from its opening quote, and keeps its start in reader->text. */
+static void string_take(struct cli_reader *reader)
+{
+    base_buf_clear(&reader->text);
+    for (int c; (c = byte_next(reader)) != EOF && c != '"';) {
+        if (reader->text.len < PAGE_NAME_MAX)
+            base_buf_put_u8(&reader->text, (uint8_t)c);
+        if (c == '\\')
+            byte_next(reader);
+    }
+}
+
+/* Reads on among a page's members. Returns '[' where its items begin, '}' at its end, or EOF. */
+static int page_follow(struct cli_reader *reader, bool *partial)
+{
+    bool items = false, further = false; /* the member whose value comes next */
+
+    for (size_t depth = 0;;) {
+        int c = token_next(reader, false);
+
+        if (c == EOF || (depth == 0 && (c == '}' || (c == '[' && items))))
+            return c;
+        *partial |= further && c != 'n'; /* which begins null */
+        if (c == '"')
+            string_take(reader);
+        struct base_bytes name =
+            depth == 0 && c == ':' ? base_buf_bytes(&reader->text) : BASE_BYTES_EMPTY;
+
+        items = base_bytes_eq_str(name, "Items");
+        further =
+            base_bytes_eq_str(name, "LastEvaluatedKey") || base_bytes_eq_str(name, "NextToken");
+        depth += c == '{' || c == '[';
+        depth -= depth > 0 && (c == '}' || c == ']');
+    }
+}
+
+/* Goes from the end of a page's items to the first token of the next page's. EOF: there is none. */
+static struct base_status page_turn(struct cli_reader *reader, bool *partial, int *c)
+{
+    if (page_follow(reader, partial) != '}')
+        return BAD("the page of the scan is not closed");
+    *c = token_next(reader, false);
+    if (*c == EOF)
+        return ferror(reader->file) ? base_status_errno(errno, "read") : BASE_STATUS_OK;
+    *partial = false;
+    if (*c != '{' || page_follow(reader, partial) != '[')
+        return BAD("a page of the scan should begin here, such as {\"Items\": []}");
+    *c = token_next(reader, false);
+    return *c == EOF ? BAD("the array is not closed") : BASE_STATUS_OK;
+}
+
+struct base_status cli_read_item(struct cli_reader *reader, enum cli_json_state *state,
+                                 bool *partial, struct base_bytes *object)
+{
+    bool start = *state == CLI_JSON_START;
+
+    if (start) {
+        *partial = false;
+        if (token_next(reader, true) == '{' && page_follow(reader, partial) == '[')
+            *state = CLI_JSON_ITEMS;
+        else
+            cli_reader_rewind(reader);
+    }
+    if (*state != CLI_JSON_ITEMS) {
+        *partial &= !start;
+        return cli_read_object(reader, state, object);
+    }
+    int c = token_next(reader, false);
+
+    *object = BASE_BYTES_EMPTY;
+    if (!start && c != ',' && c != ']' && c != EOF)
+        return BAD("a comma is missing between the elements of the array");
+    if (c == EOF)
+        return BAD("the array is not closed");
+    bool comma = !start && c == ',';
+
+    c = comma ? token_next(reader, false) : c;
+    while (!comma && c == ']')
+        BASE_TRY(page_turn(reader, partial, &c));
+    if (!comma && c == EOF) {
+        *state = CLI_JSON_END;
+        return BASE_STATUS_OK;
+    }
+    return object_read(reader, c, object);
 }
 
 /* ---- the spelling of JSON ---- */
 
-/* The position after the string that begins at `at`, or else after that byte. */
-static size_t token_end(struct base_bytes text, size_t at)
+size_t cli_json_token_end(struct base_bytes text, size_t at)
 {
     if (text.data[at++] != '"')
         return at;
@@ -198,7 +291,7 @@ static struct base_bytes part_take(struct base_bytes *rest)
 
         depth += c == '{' || c == '[';
         depth -= c == '}' || c == ']';
-        at = token_end(*rest, at);
+        at = cli_json_token_end(*rest, at);
         end = isspace(c) ? end : at;
     }
     struct base_bytes part = base_bytes(rest->data + from, end - from);
@@ -218,7 +311,7 @@ struct cli_json_member cli_json_member_take(struct base_bytes *rest)
 
     member.name = part_take(&at);
     if (member.name.len >= 2 && member.name.data[0] == '"' && at.len > 0 && at.data[0] == ':' &&
-        token_end(member.name, 0) == member.name.len)
+        cli_json_token_end(member.name, 0) == member.name.len)
         member.value = part_take(&at);
     if (member.value.len > 0 || (first && member.name.len == 0 && base_bytes_eq_str(at, "}")))
         *rest = at;
@@ -230,7 +323,7 @@ struct base_bytes cli_json_number_take(struct base_bytes *rest)
     size_t from = 0, end;
 
     while (from < rest->len && rest->data[from] != '-' && !isdigit(rest->data[from]))
-        from = token_end(*rest, from);
+        from = cli_json_token_end(*rest, from);
     for (end = from; end < rest->len && strchr("0123456789+-.eE", rest->data[end]);)
         end++;
     struct base_bytes number = base_bytes(rest->data + from, end - from);

@@ -13,11 +13,21 @@ bool cli_looks_like_json(struct cli_reader *reader);
 uint64_t cli_title_lines(struct cli_reader *reader);
 
 /* Where a reading of JSON is. Zero at the start. */
-enum cli_json_state { CLI_JSON_START, CLI_JSON_LINES, CLI_JSON_ARRAY, CLI_JSON_END };
+enum cli_json_state {
+    CLI_JSON_START,
+    CLI_JSON_LINES,
+    CLI_JSON_ARRAY,
+    CLI_JSON_ITEMS,
+    CLI_JSON_END
+};
 /* The next object of JSON lines or of one array. Objects may span lines. The text lives until the
  * next call, and only its brackets are checked. Empty: there is none. */
 struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_state *state,
                                    struct base_bytes *object) BASE_MUST_CHECK;
+/* The same, but if the file has the pages of a DynamoDB scan, {"Items": […], …}, the objects are
+ * their items. *partial is set at the end of a page: whether it names a further one. */
+struct base_status cli_read_item(struct cli_reader *reader, enum cli_json_state *state,
+                                 bool *partial, struct base_bytes *object) BASE_MUST_CHECK;
 
 /* ---- the spelling of JSON, which its parser does not keep; results are borrowed ---- */
 
@@ -28,6 +38,8 @@ struct cli_json_member {
  * value is empty if there is no further member, or if the object is malformed. Only the punctuation
  * around the member is checked. */
 struct cli_json_member cli_json_member_take(struct base_bytes *rest);
+/* The position after the string that begins at `at`, or else after that byte. */
+size_t cli_json_token_end(struct base_bytes text, size_t at);
 /* Takes the next number, at any depth. Empty: there is none. */
 struct base_bytes cli_json_number_take(struct base_bytes *rest);
 

@@ -6,8 +6,6 @@
 #include "data/transfer.h"
 #include "frames.h"
 
-enum { LABELS_MAX = 8 }; /* levels of a data frame's index */
-
 struct row {
     struct cli_field *fields; /* NULL at the end of the file */
     size_t count;
@@ -23,7 +21,8 @@ struct base_status cli_source_blame(const struct cli_source *source, struct base
     if (source->transposed)
         return base_status_wrap(status, "%s, row %" PRIu64, cli_source_name(source),
                                 source->record);
-    if (source->json == CLI_JSON_ARRAY) /* which may be one line */
+    if (source->json == CLI_JSON_ARRAY ||
+        source->json == CLI_JSON_ITEMS) /* which may be one line */
         return base_status_wrap(status, "%s, line %" PRIu64 ", element %" PRIu64,
                                 cli_source_name(source), source->reader.line, source->record);
     return base_status_wrap(status, "%s, line %" PRIu64, cli_source_name(source),
@@ -32,73 +31,12 @@ struct base_status cli_source_blame(const struct cli_source *source, struct base
 
 /* ---- rows ---- */
 
-/* Makes columns for the cells without a name that the header begins with. */
-static struct base_status labels_name(struct cli_source *source, const struct cli_csv_cell *cells,
-                                      size_t count)
-{
-    struct cli_schema *schema = source->schema;
-    size_t unnamed = 0;
-    unsigned tried = 0;
-
-    while (unnamed < count && cells[unnamed].text.len == 0)
-        unnamed++;
-    unnamed = source->short_header ? 1 : unnamed <= LABELS_MAX ? unnamed : 0;
-    schema->quoted_header = true;
-    for (size_t i = 0; i < count; i++)
-        schema->quoted_header &= cells[i].quoted;
-    for (size_t i = 0; i < unnamed; i++) {
-        BASE_TRY(cli_schema_column(
-            schema, cli_frame_label_name(schema->arena, cells, count, &tried), &source->header[i]));
-        source->header[i]->is_label = true;
-    }
-    return BASE_STATUS_OK;
-}
-
-static struct base_status header_read(struct cli_source *source)
-{
-    struct cli_schema *schema = source->schema;
-    struct cli_csv_cell *cells;
-    size_t count;
-    bool escaped = false;
-
-    BASE_TRY(cli_read_row(&source->reader, schema->arena, &cells, &count));
-    if (source->header)
-        return BASE_STATUS_OK;
-    if (count == 0)
-        return BAD("the file is empty");
-    schema->separator = source->reader.separator;
-    source->header = BASE_NEW_ARRAY(schema->arena, struct cli_column *, count + 1);
-    BASE_TRY(labels_name(source, cells, count));
-    for (size_t i = 0; i < count; i++)
-        escaped |= base_bytes_eq_str(cells[i].text, CLI_TYPES_COLUMN);
-    for (size_t i = 0; i < count; i++) {
-        if (escaped)
-            cli_csv_unescape(&cells[i]);
-        struct base_bytes name = cells[i].quoted ? cells[i].text : cli_trimmed(cells[i].text);
-        size_t before = schema->count, at = i + source->short_header;
-
-        if (name.len == 0)
-            continue;
-        BASE_TRY(cli_schema_column(
-            schema, cli_is_word(name, CLI_KEY_COLUMN) ? BASE_BYTES_LIT(CLI_KEY_COLUMN) : name,
-            &source->header[at]));
-        if (schema->count == before)
-            return BAD("two columns are named \"%s\"; the first line must name the properties, "
-                       "or --header-line another",
-                       cli_one_line(schema->arena, name));
-        if (base_bytes_eq_str(name, CLI_TYPES_COLUMN))
-            source->types = source->header[at];
-        source->width = at + 1;
-    }
-    return BASE_STATUS_OK;
-}
-
 struct base_status cli_source_start(struct cli_source *source)
 {
     cli_reader_rewind(&source->reader);
     source->json = CLI_JSON_START;
     source->record = 0;
-    return source->format == CLI_FORMAT_TABLE ? cli_source_blame(source, header_read(source))
+    return source->format == CLI_FORMAT_TABLE ? cli_source_blame(source, cli_header_read(source))
                                               : BASE_STATUS_OK;
 }
 
@@ -130,24 +68,34 @@ static struct base_status table_row(struct cli_source *source, struct base_arena
 static struct base_status json_row(struct cli_source *source, struct base_arena *arena,
                                    struct row *row)
 {
+    struct cli_translator *translator = &source->translator;
     struct base_bytes text;
-    qry_value *object;
+    qry_entity *object;
 
-    BASE_TRY(cli_read_object(&source->reader, &source->json, &text));
+    BASE_TRY(translator->dialect == CLI_DYNAMODB
+                 ? cli_read_item(&source->reader, &source->json, &translator->partial, &text)
+                 : cli_read_object(&source->reader, &source->json, &text));
     if (text.len == 0)
         return BASE_STATUS_OK;
-    BASE_TRY(cli_value_of_json(arena, text, &object));
-    row->count = object->entity_value->n_properties;
+    if (source->seeks_sign && (source->sign == CLI_PLAIN || source->sign == CLI_BIGQUERY)) {
+        enum cli_dialect sign = cli_dialect_sign(text);
+
+        source->sign = sign == CLI_PLAIN ? source->sign : sign;
+    }
+    BASE_TRY(cli_dialect_parse(translator->dialect, arena, &text, &object));
+    row->count = object->n_properties;
     row->fields = BASE_NEW_ARRAY(arena, struct cli_field, row->count);
     for (size_t i = 0; i < row->count; i++) {
-        const qry_property *member = object->entity_value->properties[i];
+        const qry_property *member = object->properties[i];
         struct cli_field *field = &row->fields[i];
 
         field->value = member->value;
         field->json = cli_json_member_take(&text).value;
-        if (cli_as_of(member->value) == CLI_AS_TEXT)
-            field->cell = (struct cli_csv_cell){ ch_bytes_of(member->value->string_value), true };
         BASE_TRY(cli_schema_column(source->schema, ch_bytes_of(member->key), &field->column));
+        BASE_TRY(cli_dialect_translate(translator, arena, field,
+                                       source->notes_losses ? source->schema : NULL));
+        if (cli_as_of(field->value) == CLI_AS_TEXT)
+            field->cell = (struct cli_csv_cell){ ch_bytes_of(field->value->string_value), true };
     }
     return BASE_STATUS_OK;
 }
@@ -172,12 +120,15 @@ static const struct cli_field *key_field(const struct cli_source *source, const 
     return source->gql_keys && row->count > 0 ? row->fields : NULL;
 }
 
-static struct base_bytes key_text(struct base_arena *arena, const struct cli_field *field)
+static struct base_bytes key_text(const struct cli_source *source, struct base_arena *arena,
+                                  const struct cli_field *field)
 {
     enum cli_as type = field && field->value ? cli_as_of(field->value) : CLI_AS_TEXT;
 
     if (!field || type == CLI_AS_NONE)
         return BASE_BYTES_EMPTY;
+    if (type == CLI_AS_DOUBLE && source->schema->translated && field->json.len > 0)
+        return field->json; /* which may have more digits */
     if (type != CLI_AS_TEXT)
         return base_bytes_str(cli_value_show(arena, field->value, NULL, true));
     return field->cell.quoted ? field->cell.text : cli_trimmed(field->cell.text);
@@ -187,6 +138,43 @@ static bool is_whole(const struct cli_source *source, struct base_bytes key)
 {
     return !source->plain_keys && key.len > 0 && memchr(key.data, '/', key.len) &&
            !(source->schema->flags->kind && key.data[0] == '\'');
+}
+
+/* Gives a key's element the id or the name that a column's cell has. */
+static struct base_status element_read(struct base_arena *arena, const struct cli_column *column,
+                                       struct base_bytes text, qry_path_element *element)
+{
+    qry_value *id;
+
+    if (column->type != CLI_AS_INTEGER) {
+        element->id_type_case = ELEMENT(NAME);
+        element->name = ch_data_of(text);
+        return BASE_STATUS_OK;
+    }
+    BASE_TRY(base_status_wrap(cli_cell_read(arena, text, CLI_AS_INTEGER, &column->spelling, &id),
+                              "the key"));
+    element->id_type_case = ELEMENT(ID);
+    element->id = id->integer_value;
+    return BASE_STATUS_OK;
+}
+
+/* Puts the element of --parent before the path. */
+static struct base_status parent_read(const struct cli_source *source, struct base_arena *arena,
+                                      const struct cli_field *field, qry_key *key)
+{
+    const char *flag = source->schema->flags->parent;
+    struct base_bytes text = key_text(source, arena, field);
+    qry_path_element **path = BASE_NEW_ARRAY(arena, qry_path_element *, key->n_path + 1);
+
+    if (text.len == 0)
+        return BAD("the column of --parent has no value");
+    path[0] = DS_NEW(arena, Key__PathElement, key__path_element);
+    path[0]->kind = ch_data_of(base_bytes(flag, strcspn(flag, ":")));
+    for (size_t i = 0; i < key->n_path; i++)
+        path[i + 1] = key->path[i];
+    key->path = path;
+    key->n_path++;
+    return element_read(arena, source->parent, text, path[0]);
 }
 
 /* A whole key, or an id or name of the kind that was given. Without either, the service gives an
@@ -216,19 +204,10 @@ static struct base_status key_read(const struct cli_source *source, struct base_
         text = cli_one_line(arena, bytes);
         return BAD("%s is not a key of kind %s; as a name it needs quotes: '%s'", text, kind, text);
     }
-    if (bytes.len == 0) {
+    if (bytes.len == 0)
         last->id_type_case = ELEMENT(_NOT_SET);
-    } else if (literal && source->key->type == CLI_AS_INTEGER) {
-        qry_value *id;
-
-        BASE_TRY(base_status_wrap(
-            cli_cell_read(arena, bytes, CLI_AS_INTEGER, &source->key->spelling, &id), "the key"));
-        last->id = id->integer_value;
-    } else if (literal) {
-        last->id_type_case = ELEMENT(NAME);
-        last->name = ch_data_of(bytes);
-    }
-    return BASE_STATUS_OK;
+    return bytes.len > 0 && literal ? element_read(arena, source->key, bytes, last)
+                                    : BASE_STATUS_OK;
 }
 
 /* ---- entities ---- */
@@ -258,21 +237,23 @@ static struct base_status plain_next(struct cli_source *source, struct base_aren
     BASE_TRY(row_read(source, arena, &row));
     if (!row.fields)
         return BASE_STATUS_OK;
-    const struct cli_field *key = key_field(source, &row);
+    const struct cli_field *key = key_field(source, &row), *parent = NULL;
 
     BASE_TRY(types_read(source, arena, &row, &types));
     *entity = cli_entity_new(arena, row.count);
     for (const struct cli_field *field = row.fields; field < row.fields + row.count; field++) {
         qry_value *value = NULL;
 
-        if (field != key && field->column != source->types)
-            BASE_TRY(cli_field_read(source->schema, arena, field, types, &value));
-        if (value && source->notes_losses)
-            cli_losses_note(source->schema, arena, field, value);
+        if (field->column == source->parent)
+            parent = field;
+        else if (field != key && field->column != source->types)
+            BASE_TRY(
+                cli_nested_read(source->schema, arena, field, types, source->notes_losses, &value));
         if (value)
             cli_entity_add(arena, *entity, field->column->name, value);
     }
-    return key_read(source, arena, key_text(arena, key), &(*entity)->key);
+    BASE_TRY(key_read(source, arena, key_text(source, arena, key), &(*entity)->key));
+    return source->parent ? parent_read(source, arena, parent, (*entity)->key) : BASE_STATUS_OK;
 }
 
 static struct base_status rest_next(struct cli_source *source, struct base_arena *arena,
@@ -337,7 +318,8 @@ static CH_WAITS struct base_status survey(struct cli_source *source, struct base
     struct row row;
 
     BASE_TRY(cli_source_start(source));
-    source->gql_keys = source->format == CLI_FORMAT_JSON && !source->schema->flags->key;
+    source->gql_keys = source->format == CLI_FORMAT_JSON && !source->schema->flags->key &&
+                       !source->schema->translated;
     for (;; base_arena_reset(arena)) {
         BASE_TRY(cli_source_blame(source, row_read(source, arena, &row)));
         if (!row.fields)
@@ -348,12 +330,23 @@ static CH_WAITS struct base_status survey(struct cli_source *source, struct base
             whole |= is_whole(source, key->cell.text);
         else if (source->gql_keys)
             gql = source->gql_keys = has_gql_key(source, arena, key);
-        for (size_t i = 0; i < row.count; i++)
+        for (size_t i = 0; i < row.count; i++) {
             cli_field_survey(source->schema, arena, &row.fields[i], source->reader.line);
+            cli_nested_survey(source->schema, arena, &row.fields[i], source->reader.line);
+        }
         BASE_TRY(cli_import_pause());
     }
     /* Strata writes no semicolons. A spreadsheet has saved such a file, in its own spellings. */
     source->schema->is_export = (whole || gql) && source->schema->separator != ';';
+    return BASE_STATUS_OK;
+}
+
+static struct base_status key_find(struct cli_source *source, const char *flag, const char *name,
+                                   struct cli_column **column)
+{
+    BASE_TRY(cli_schema_find(source->schema, flag, base_bytes_str(name), column));
+    if ((*column)->type > CLI_AS_INTEGER)
+        return BAD("--types: the column of %s must be text or integer", flag);
     return BASE_STATUS_OK;
 }
 
@@ -362,87 +355,152 @@ static struct base_status flags_apply(struct cli_source *source)
     const struct cli_import_flags *flags = source->schema->flags;
 
     BASE_TRY(cli_schema_declare(source->schema));
+    if (flags->parent)
+        BASE_TRY(key_find(source, "--parent", strchr(flags->parent, ':') + 1, &source->parent));
     if (!flags->key)
         return BASE_STATUS_OK;
-    BASE_TRY(cli_schema_find(source->schema, "--key", base_bytes_str(flags->key), &source->key));
+    BASE_TRY(key_find(source, "--key", flags->key, &source->key));
     source->plain_keys = flags->kind && !base_bytes_eq_str(source->key->name, CLI_KEY_COLUMN);
-    if (source->key->type > CLI_AS_INTEGER)
-        return BAD("--types: the column of --key must be text or integer");
-    return BASE_STATUS_OK;
+    return source->key == source->parent ? BAD("--key and --parent name the same column")
+                                         : BASE_STATUS_OK;
 }
 
-/* The flags name columns, and JSON has no header. So with --types a JSON file is surveyed again,
- * for the spellings in the declared columns. */
+/* In a translated file, an object may be a key too. Its name is then its JSON. */
+static void key_decide(struct cli_schema *schema, struct cli_column *column, bool plain)
+{
+    const char *name = cli_one_line(schema->arena, column->name);
+    uint64_t objects = schema->translated ? column->jsons : 0;
+
+    column->is_key = true;
+    if (column->declared)
+        return;
+    column->type =
+        column->ids == column->cells + column->nas + objects ? CLI_AS_INTEGER : CLI_AS_TEXT;
+    if (plain && column->type == CLI_AS_TEXT && column->point.count + objects > 0)
+        cli_schema_note(
+            schema, "the keys are names, because not all values of column %s are plain IDs%s", name,
+            objects ? ""
+                    : base_arena_printf(schema->arena, "; --types %s:integer converts them", name));
+}
+
+/* The flags name columns, and JSON has no header. So a JSON file is surveyed again for the spellings
+ * in the declared columns, and for the inner columns that a flag names. */
+static CH_WAITS struct base_status survey_all(struct cli_source *source, struct base_arena *arena)
+{
+    struct cli_schema *schema = source->schema;
+    const struct cli_import_flags *flags = schema->flags;
+    bool table = source->format == CLI_FORMAT_TABLE;
+    bool again = table || flags->types || (flags->unindexed && strchr(flags->unindexed, '.'));
+
+    BASE_TRY(table ? cli_source_start(source) : survey(source, arena));
+    source->seeks_sign = false;
+    if (!table && schema->outer.count == 0)
+        return BASE_STATUS_OK;
+    if (again)
+        schema->inner = (struct cli_column_set){ 0 };
+    BASE_TRY(base_status_wrap(flags_apply(source), "%s", cli_source_name(source)));
+    return again ? survey(source, arena) : BASE_STATUS_OK;
+}
+
+static void dialect_note(const struct cli_source *source)
+{
+    static const char *const signs[] = {
+        [CLI_MONGODB] =
+            "MongoDB's Extended JSON, but objects such as {\"$oid\": ...} are stored as "
+            "they are; --from mongodb",
+        [CLI_DYNAMODB] = "DynamoDB JSON, but objects such as {\"S\": ...} are stored as they are; "
+                         "--from dynamodb",
+        [CLI_BIGQUERY] = "an export of BigQuery, but its integers, times and bytes stay text; "
+                         "--schema with the output of bq show --schema",
+    };
+
+    if (source->sign != CLI_PLAIN)
+        cli_schema_note(source->schema, "the file looks like %s gives the values their types",
+                        signs[source->sign]);
+    if (source->translator.partial)
+        cli_schema_note(source->schema, "the scan ends before the table does, because its last "
+                                        "page has a LastEvaluatedKey or a NextToken");
+}
+
 static CH_WAITS struct base_status types_decide(struct cli_source *source, struct base_arena *arena)
 {
     struct cli_schema *schema = source->schema;
-    const char *name = cli_source_name(source);
-    bool table = source->format == CLI_FORMAT_TABLE;
 
-    BASE_TRY(table ? cli_source_start(source) : survey(source, arena));
-    if (!table && schema->count == 0)
-        return BASE_STATUS_OK;
-    BASE_TRY(base_status_wrap(flags_apply(source), "%s", name));
-    if (table || schema->flags->types)
-        BASE_TRY(survey(source, arena));
-    for (size_t i = 0; !source->key && i < schema->count; i++)
-        if (base_bytes_eq_str(schema->columns[i]->name, CLI_KEY_COLUMN))
-            source->key = schema->columns[i];
-    if (source->key && !source->key->declared)
-        source->key->type = source->key->ids == source->key->cells + source->key->nas
-                                ? CLI_AS_INTEGER
-                                : CLI_AS_TEXT;
-    if (source->key && source->plain_keys && source->key->type == CLI_AS_TEXT &&
-        !source->key->declared && source->key->point.count > 0) {
-        const char *key = cli_one_line(schema->arena, source->key->name);
+    schema->translated = source->translator.dialect != CLI_PLAIN;
+    schema->deep = schema->translated || schema->flags->nested;
+    struct base_status status = survey_all(source, arena);
 
-        cli_schema_note(schema,
-                        "the keys are names, because not all values of column %s are plain IDs; "
-                        "--types %s:integer converts them",
-                        key, key);
-    }
-    return base_status_wrap(cli_schema_decide(schema, source->key), "%s", name);
+    cli_header_doubt(source);
+    BASE_TRY(status);
+    dialect_note(source);
+    for (size_t i = 0; !source->key && i < schema->outer.count; i++)
+        if (base_bytes_eq_str(schema->outer.columns[i]->name, CLI_KEY_COLUMN))
+            source->key = schema->outer.columns[i];
+    if (source->key)
+        key_decide(schema, source->key, source->plain_keys);
+    if (source->parent)
+        key_decide(schema, source->parent, true);
+    BASE_TRY(base_status_wrap(cli_schema_decide(schema), "%s", cli_source_name(source)));
+    return base_status_wrap(cli_nested_decide(schema), "%s", cli_source_name(source));
 }
 
-/* Finds the header, and what separates the cells. */
-static void layout_find(struct cli_source *source)
+/* Finds which kind of JSON the file has. */
+static CH_WAITS struct base_status json_examine(struct cli_source *source, struct base_arena *arena)
 {
     const struct cli_import_flags *flags = source->schema->flags;
-    struct cli_reader *reader = &source->reader;
+    struct cli_translator *translator = &source->translator;
 
-    if (flags->separator)
-        reader->named_separator = (char)(flags->separator[1] ? '\t' : *flags->separator);
-    reader->skip = flags->header_line ? flags->header_line - 1 : 0;
-    bool spaces = !flags->separator && cli_frame_has_spaces(reader);
-
-    if (!spaces && !flags->header_line)
-        reader->skip = cli_title_lines(reader);
-    if (reader->skip && !flags->header_line)
-        cli_schema_note(source->schema,
-                        "line %" PRIu64 " is taken for the header, and what is above it for a "
-                        "title; --header-line names another line",
-                        reader->skip + 1);
-    source->short_header = cli_frame_has_short_header(reader);
+    translator->dialect = flags->schema                          ? CLI_BIGQUERY
+                          : !flags->from                         ? CLI_PLAIN
+                          : strcmp(flags->from, "mongodb") == 0  ? CLI_MONGODB
+                          : strcmp(flags->from, "dynamodb") == 0 ? CLI_DYNAMODB
+                                                                 : CLI_PLAIN;
+    if (flags->schema)
+        return cli_bigquery_schema_read(flags->schema, source->schema->arena, &translator->fields);
+    if (translator->dialect != CLI_PLAIN)
+        return BASE_STATUS_OK;
+    if (!flags->from && is_rest(source, arena)) {
+        source->format = CLI_FORMAT_REST;
+        return BASE_STATUS_OK;
+    }
+    source->seeks_sign = !flags->from;
+    if (source->seeks_sign && cli_dynamodb_begins(&source->reader, arena))
+        source->sign = CLI_DYNAMODB;
+    base_arena_reset(arena);
+    return base_status_wrap(
+        cli_frame_transpose(&source->reader, source->schema, arena, &source->transposed), "%s",
+        cli_source_name(source));
 }
 
 static CH_WAITS struct base_status first_reading(struct cli_source *source,
                                                  struct base_arena *arena)
 {
+    const struct cli_import_flags *flags = source->schema->flags;
     struct cli_reader *reader = &source->reader;
 
     if (source->format == CLI_FORMAT_ANY)
-        source->format = cli_looks_like_json(reader) ? CLI_FORMAT_JSON : CLI_FORMAT_TABLE;
+        source->format =
+            !flags->no_header && cli_looks_like_json(reader) ? CLI_FORMAT_JSON : CLI_FORMAT_TABLE;
+    if (source->format == CLI_FORMAT_TABLE ? flags->from || flags->schema
+                                           : flags->no_header || flags->columns)
+        return BAD("%s: %s", cli_source_name(source),
+                   source->format == CLI_FORMAT_TABLE
+                       ? "--from and --schema are for JSON, but this file is a table"
+                       : "--no-header and --columns are for tables, but this file is JSON");
     if (source->format == CLI_FORMAT_TABLE)
-        layout_find(source);
-    else if (is_rest(source, arena))
-        source->format = CLI_FORMAT_REST;
+        cli_layout_find(source);
     else
-        BASE_TRY(base_status_wrap(
-            cli_frame_transpose(reader, source->schema, arena, &source->transposed), "%s",
-            cli_source_name(source)));
+        BASE_TRY(json_examine(source, arena));
     base_arena_reset(arena);
     source->size = fseeko(reader->file, 0, SEEK_END) == 0 ? (uint64_t)ftello(reader->file) : 0;
     return source->format == CLI_FORMAT_REST ? BASE_STATUS_OK : types_decide(source, arena);
+}
+
+static void encoding_note(const struct cli_source *source)
+{
+    if (source->guessed)
+        cli_schema_note(source->schema, "the file is not in UTF-8, and is read as Windows-1252; "
+                                        "--encoding names another encoding");
 }
 
 struct base_status cli_source_open(struct cli_source *source)
@@ -450,16 +508,34 @@ struct base_status cli_source_open(struct cli_source *source)
     const struct cli_import_flags *flags = source->schema->flags;
     struct cli_reader *reader = &source->reader;
     struct base_arena arena = { 0 };
-    bool guessed;
 
     BASE_TRY(base_status_wrap(cli_input_open(source->path, flags->encoding,
                                              source->format == CLI_FORMAT_TABLE, &reader->file,
-                                             &guessed),
+                                             &source->guessed),
                               "%s", cli_source_name(source)));
-    if (guessed)
-        cli_schema_note(source->schema, "the file is not in UTF-8, and is read as Windows-1252; "
-                                        "--encoding names another encoding");
+    encoding_note(source);
     struct base_status status = first_reading(source, &arena);
+
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status cli_source_translate(struct cli_source *source)
+{
+    struct base_arena arena = { 0 };
+
+    *source = (struct cli_source){ source->path,
+                                   source->format,
+                                   source->schema,
+                                   .reader = source->reader,
+                                   .guessed = source->guessed,
+                                   .size = source->size,
+                                   .translator = { source->sign } };
+    encoding_note(source);
+    cli_schema_note(
+        source->schema, "the file is read as %s, because it cannot be imported as plain JSON",
+        source->translator.dialect == CLI_MONGODB ? "MongoDB's Extended JSON" : "DynamoDB JSON");
+    struct base_status status = types_decide(source, &arena);
 
     base_arena_free(&arena);
     return status;

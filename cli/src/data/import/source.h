@@ -3,6 +3,7 @@
 #define CLI_SOURCE_H
 
 #include "columns.h"
+#include "dialect/dialect.h"
 #include "duplicates.h"
 #include "records.h"
 
@@ -20,20 +21,26 @@ struct cli_source {
     struct cli_schema *schema;
     bool notes_losses; /* the caller sets it for one reading */
     struct cli_reader reader;
+    bool guessed;    /* its encoding */
     uint64_t size;   /* bytes of the text */
     uint64_t record; /* how many have been read */
     enum cli_json_state json;
+    struct cli_translator translator;
+    enum cli_dialect sign; /* that a file shows while it is read as plain JSON */
+    bool seeks_sign;
     struct cli_column **header; /* NULL for a cell without a name */
     size_t width;
-    bool short_header, transposed;  /* see frames.h */
-    struct cli_column *key, *types; /* NULL: there is no such column */
-    bool plain_keys;                /* --key has named a column of ids or names */
-    bool gql_keys;                  /* a first member "key" has the key, as in `strata gql` */
+    bool short_header, transposed;           /* see frames.h */
+    struct cli_column *key, *parent, *types; /* NULL: there is no such column */
+    bool plain_keys;                         /* --key has named a column of ids or names */
+    bool gql_keys; /* a first member "key" has the key, as in `strata gql` */
 };
 
 /* Opens the file, and reads a table or plain JSON through to decide its types. Close it even after
  * a failure. The errors of all functions name the file and the line. */
 struct base_status cli_source_open(struct cli_source *source) CH_WAITS BASE_MUST_CHECK;
+/* Decides the types anew, in the dialect of its sign. The caller has emptied the schema. */
+struct base_status cli_source_translate(struct cli_source *source) CH_WAITS BASE_MUST_CHECK;
 void cli_source_close(struct cli_source *source);
 /* Begins a reading. */
 struct base_status cli_source_start(struct cli_source *source) BASE_MUST_CHECK;
@@ -44,5 +51,14 @@ struct base_status cli_source_next(struct cli_source *source, struct base_arena 
 struct base_status cli_source_blame(const struct cli_source *source,
                                     struct base_status status) BASE_MUST_CHECK;
 const char *cli_source_name(const struct cli_source *source);
+
+/* ---- header.c ---- */
+
+/* Finds a table's header, and what separates the cells. */
+void cli_layout_find(struct cli_source *source);
+/* Goes from the start of the file to its first row. The first call makes the columns. */
+struct base_status cli_header_read(struct cli_source *source) BASE_MUST_CHECK;
+/* Adds a note if the header may be a row of data, or a row the header. */
+void cli_header_doubt(struct cli_source *source);
 
 #endif

@@ -37,6 +37,18 @@ enum cli_as cli_as_of(const qry_value *value)
     return type;
 }
 
+size_t cli_numbers_count(const qry_value *value)
+{
+    size_t count = value->value_type_case == VALUE(INTEGER_VALUE) ||
+                   (value->value_type_case == VALUE(DOUBLE_VALUE) && isfinite(value->double_value));
+
+    for (size_t i = 0; cli_is_array(value) && i < value->array_value->n_values; i++)
+        count += cli_numbers_count(value->array_value->values[i]);
+    for (size_t i = 0; cli_is_object(value) && i < value->entity_value->n_properties; i++)
+        count += cli_numbers_count(value->entity_value->properties[i]->value);
+    return count;
+}
+
 void cli_value_unindex(qry_value *value)
 {
     if (value->value_type_case != VALUE(ARRAY_VALUE))

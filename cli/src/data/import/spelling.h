@@ -23,6 +23,17 @@ extern const char *const cli_as_names[CLI_AS_COUNT];
 enum cli_as cli_as_named(struct base_bytes name);
 enum cli_as cli_as_of(const qry_value *value);
 
+static inline bool cli_is_object(const qry_value *value)
+{
+    return value->value_type_case == VALUE(ENTITY_VALUE);
+}
+static inline bool cli_is_array(const qry_value *value)
+{
+    return value->value_type_case == VALUE(ARRAY_VALUE);
+}
+/* The integers and finite doubles of a value, at any depth. */
+size_t cli_numbers_count(const qry_value *value);
+
 enum cli_date_order { CLI_DAY_FIRST = 1, CLI_MONTH_FIRST = 2, CLI_ANY_ORDER = 3 }; /* a bit set */
 
 /* What a cell alone does not tell. */

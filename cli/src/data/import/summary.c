@@ -30,8 +30,8 @@ void cli_summary_print(const struct cli_schema *schema, FILE *out)
 
     cli_table_init(&table, arena, 4,
                    (const char *[]){ "PROPERTY", "STORED AS", "ROWS", "SUCH AS" });
-    for (size_t i = 0; i < schema->count; i++) {
-        const struct cli_column *column = schema->columns[i];
+    for (size_t i = 0; i < schema->outer.count; i++) {
+        const struct cli_column *column = schema->outer.columns[i];
 
         for (enum cli_as type = CLI_AS_NONE; type < CLI_AS_COUNT; type++) {
             if (column->counts[type] == 0)
@@ -52,8 +52,8 @@ void cli_summary_print_json(const struct cli_schema *schema, uint64_t entities)
     const char *comma = "";
 
     printf("{\"entities\": %" PRIu64 ", \"properties\": [", entities);
-    for (size_t i = 0; i < schema->count; i++) {
-        const struct cli_column *column = schema->columns[i];
+    for (size_t i = 0; i < schema->outer.count; i++) {
+        const struct cli_column *column = schema->outer.columns[i];
         const qry_value *name = cli_value_of_text(schema->arena, column->name);
 
         for (enum cli_as type = CLI_AS_NONE; type < CLI_AS_COUNT; type++) {

@@ -1,0 +1,151 @@
+#!/usr/bin/env bash
+# The files of other databases keep their types, and a table without a header keeps its first row. A file that
+# is valid as plain JSON is stored as that, with a note. A dry run finds what the service would refuse.
+#   import_formats.sh STRATA
+# shellcheck disable=SC2016 # the dollar signs are MongoDB's
+set -uo pipefail
+strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-formats-XXXXXX")
+export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
+# shellcheck source=tests/process/cli/expect.sh
+. "$(dirname "$0")/expect.sh"
+"$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cluster"; exit 1; }
+cd "$dir" || exit 1
+
+cat >schema.json <<'EOF'
+[{"name": "id", "type": "INTEGER", "mode": "REQUIRED"}, {"name": "at", "type": "TIMESTAMP"}, {"name": "raw", "type": "BYTES"},
+ {"name": "zip", "type": "STRING"}, {"name": "f", "type": "FLOAT", "mode": "REPEATED"}, {"name": "sum", "type": "NUMERIC"},
+ {"name": "ok", "type": "BOOLEAN"}, {"name": "day", "type": "DATE"}, {"name": "j", "type": "JSON"},
+ {"name": "r", "type": "RECORD", "mode": "REPEATED", "fields": [{"name": "n", "type": "INT64"}, {"name": "d", "type": "BIGNUMERIC"}]}]
+EOF
+echo "{\"id\": \"p:d.t\", \"schema\": {\"fields\": $(cat schema.json)}}" | iconv -t UTF-16 >table.json
+
+# A row is: the file, the flags, what the command says, and all entities. K stands for the row's kind.
+n=0
+while IFS='|' read -r text flags said stored; do
+  kind=K$((++n))
+  read -ra flags <<<"$flags"
+  shows "$said" import - --kind $kind "${flags[@]}" < <(printf '%b' "$text")
+  got=$("$strata" gql "SELECT * FROM $kind" --json 2>/dev/null | sed "s|$kind/|K/|g" | paste -sd ' ')
+  [ "$got" = "$stored" ] || fail "$text: stored $got"
+done <<'EOF'
+{"_id":{"$oid":"64b000000000000000000001"},"a":{"$date":"2024-03-04T05:06:07.5Z"}}|--key _id|is read as MongoDB's|{"key": "K/64b000000000000000000001", "a": "2024-03-04T05:06:07.500Z"}
+[{\n"_id": 1,\n"a": {"$date": "2009-04-01T00:00:00.000-0700"}}]|--key _id --types a:timestamp|a timestamp 1|{"key": "K/1", "a": "2009-04-01T07:00:00Z"}
+{"_id":1,"a":{"$date":5}}|--key _id|--from mongodb|{"key": "K/1", "a": {"$date": 5}}
+{"_id":"x"}{"_id":{"$oid":"64b000000000000000000001"}}|--key _id|--from mongodb|{"key": "K/x"} {"key": "K/{\"$oid\": \"64b000000000000000000001\"}"}
+{"_id":{"$numberLong":"9007199254740993"},"a":[{"$date":-1},{"$date":{"$numberLong":"1000"}},0.5]}|--key _id|imported|{"key": "K/9007199254740993", "a": ["1969-12-31T23:59:59.999Z", "1970-01-01T00:00:01Z", 0.5]}
+{"_id":1,"a":{"$date":{"$numberLong":"253402300800000"}}}|--key _id --from mongodb|outside the years|{"key": "K/1", "a": 253402300800000}
+{"_id":1,"a":{"b":[{"$numberInt":"2"},{"$numberDouble":"2.5"},{"$numberDouble":"-Infinity"}]}}|--key _id --from mongodb|imported|{"key": "K/1", "a": {"b": [2.0, 2.5, "-Infinity"]}}
+{"_id":1,"a":NaN,"b":[+Infinity,"NaN"],"c":1.5}|--key _id --from mongodb|a double 1|{"key": "K/1", "a": "NaN", "b": ["Infinity", "NaN"], "c": 1.5}
+{"_id":1,"a":{"t":{"$date":7},"b":{"$numberDecimal":"1234567890.123456789012"}}}|--key _id --from mongodb|in column a.b, a double rounds 1234567890.123456789012|{"key": "K/1", "a": {"t": "1970-01-01T00:00:00.007Z", "b": 1234567890.1234567}}
+{"_id":1,"a":{"t":{"$date":7},"b":{"$numberDecimal":"1.10"}},"c":{"$numberDecimal":"1E+6000"}}|--key _id --types a.b:text --from mongodb|too large for a double|{"key": "K/1", "a": {"t": "1970-01-01T00:00:00.007Z", "b": "1.10"}, "c": "1E+6000"}
+{"_id":{"$binary":{"base64":"c//SZESzTGmQ6OfR38A11A==","subType":"04"}},"a":{"$binary":"+/8=","$type":"80"}}|--key _id|without its subtype|{"key": "K/73ffd264-44b3-4c69-90e8-e7d1dfc035d4", "a": "+/8="}
+{"_id":{"$uuid":"73ffd264-44b3-4c69-90e8-e7d1dfc035d4"},"a":{"$binary":{"base64":"AA==","subType":"00"}}}|--key _id|a blob 1|{"key": "K/73ffd264-44b3-4c69-90e8-e7d1dfc035d4", "a": "AA=="}
+{"_id":1,"a":{"$regex":"^a","$options":"i"},"b":{"$regularExpression":{"pattern":"b","options":""}}}|--key _id --from mongodb|in column b, a regular expression|{"key": "K/1", "a": {"pattern": "^a", "options": "i"}, "b": {"pattern": "b", "options": ""}}
+{"_id":1,"a":{"$timestamp":{"t":5,"i":1}},"b":{"$undefined":true},"c":{"$minKey":1},"d":{"$code":"f()"}}|--key _id --from mongodb|undefined is stored as null|{"key": "K/1", "a": {"t": 5, "i": 1}, "b": null, "c": {"$minKey": 1}, "d": "f()"}
+{"_id":{"y":{"$numberInt":"5"}},"a":{"$ref":"c","$id":{"$numberInt":"7"}}}|--key _id|the keys are names|{"key": "K/{\"y\": 5}", "a": {"$ref": "c", "$id": 7}}
+{"_id":1,"a":{"b":[[1.5,2]]}}|--key _id --from mongodb|column a.b has an array inside an array|{"key": "K/1", "a": {"b": "[[1.5, 2]]"}}
+{"Item":{"id":{"N":"7"},"s":{"S":"5"},"b":{"B":"+/8="},"t":{"BOOL":true},"z":{"NULL":true}}}|--key id|is read as DynamoDB|{"key": "K/7", "s": "5", "b": "+/8=", "t": true, "z": null}
+{"Item":{"id":{"S":"7"},"m":{"M":{"l":{"L":[{"N":"1"},{"S":"x"}]}}},"s":{"SS":["a"]},"n":{"NS":["2",".5"]},"b":{"BS":["AA=="]}}}|--key id|imported|{"key": "K/'7'", "m": {"l": [1, "x"]}, "s": ["a"], "n": [2.0, 0.5], "b": ["AA=="]}
+{"id":{"N":"1"},"a":{"N":"123456789012345678901234567890"}}|--key id|a double rounds 123456789012345678901234567890|{"key": "K/1", "a": 1.2345678901234568e+29}
+{"id":{"N":"123456789012345678901234567890"},"a":{"NS":["1.10"]}}|--key id --types a:text --from dynamodb|imported|{"key": "K/123456789012345678901234567890", "a": ["1.10"]}
+{"__key__":1,"a":1}{"__key__":2,"a":{"N":"1"}}||imported|{"key": "K/1", "a": 1} {"key": "K/2", "a": {"N": "1"}}
+{"id":{"S":"x"}}|--key id --types id:text|--from dynamodb|{"key": "K/{\"S\": \"x\"}"}
+{"Count":2,"Items":[{"c":{"S":"ada"},"n":{"N":"10"}},\n{"c":{"S":"ada"},"n":{"N":"9"}}],"ConsumedCapacity":null}|--parent C:c --key n|imported 2|{"key": "C/ada/K/9"} {"key": "C/ada/K/10"}
+{"Items":[],"NextToken":"x"}{"Items":[{"id":{"N":"1"}}],"LastEvaluatedKey":{"id":{"N":"1"}}}|--key id|the scan ends before|{"key": "K/1"}
+{"id":"5","at":"2024-03-04 05:06:07.123456 UTC","raw":"+/8=","zip":"01","f":[1,2.5,"NaN"],"ok":true}|--key id --schema schema.json|raw blob 1|{"key": "K/5", "at": "2024-03-04T05:06:07.123456Z", "raw": "+/8=", "zip": "01", "f": [1.0, 2.5, "NaN"], "ok": true}
+{"id":"5","sum":"3","j":{"x":[1]},"r":[{"n":"-9007199254740993","d":"0.10000000000000000001"}]}|--key id --schema table.json|in column r.d, a double rounds|{"key": "K/5", "sum": 3.0, "j": {"x": [1]}, "r": [{"n": -9007199254740993, "d": 0.1}]}
+{"id":"5","day":"2024-03-04","at":null}|--key id --schema schema.json|--types day:timestamp|{"key": "K/5", "day": "2024-03-04", "at": null}
+{"id":"5","at":"2024-03-04 05:06:07 UTC"}|--key id|--schema with the output|{"key": "K/'5'", "at": "2024-03-04 05:06:07 UTC"}
+{"id":1,"o":{"p":2}}{"id":2,"o":[{"p":1.5}]}|--key id|column o.p has integers among doubles|{"key": "K/1", "o": {"p": 2}} {"key": "K/2", "o": [{"p": 1.5}]}
+{"id":1,"o":{"p":2}}{"id":2,"o":[{"p":1.5}]}|--key id --infer nested|imported|{"key": "K/1", "o": {"p": 2.0}} {"key": "K/2", "o": [{"p": 1.5}]}
+{"id":1,"a":2}{"id":2,"a":[1.5]}|--key id|column a has integers among doubles|{"key": "K/1", "a": 2} {"key": "K/2", "a": [1.5]}
+{"id":1,"a":2}{"id":2,"a":[1.5,3]}|--key id --infer nested|imported|{"key": "K/1", "a": 2.0} {"key": "K/2", "a": [1.5, 3.0]}
+{"id":1,"o":{"p":2,"t":"25/04/2026","e":"","v":[1.10]}}|--key id --types o.p:double,o.t:timestamp,o.e:integer,o.v:text|imported|{"key": "K/1", "o": {"p": 2.0, "t": "2026-04-25T00:00:00Z", "v": ["1.10"]}}
+{"id":1,"o":{"t":"2026-04-03"}}|--key id|--types o.t:timestamp converts it|{"key": "K/1", "o": {"t": "2026-04-03"}}
+{"id":1,"o":{"p":"x"}}{"id":2,"o":{"p":1}}|--key id|column o.p has values of several types|{"key": "K/1", "o": {"p": "x"}} {"key": "K/2", "o": {"p": 1}}
+{"id":1,"o.p":1,"o":{"p":1}}|--key id --types o.p:text|imported|{"key": "K/1", "o.p": "1", "o": {"p": 1}}
+{"id":1,"a":[[1],[2]]}|--key id --types a:text|imported|{"key": "K/1", "a": "[[1], [2]]"}
+id,o\n1,"{""p"": 2}"\n2,"{""p"": 1.5}"|--key id|--types o.p:double|{"key": "K/1", "o": {"p": 2}} {"key": "K/2", "o": {"p": 1.5}}
+id,o,a\n1,"{""p"": 2}","[1, 2.5]"|--key id --types o.p:double,a:double|imported|{"key": "K/1", "o": {"p": 2.0}, "a": [1.0, 2.5]}
+1,kettle\n2,cup|--key 1|its cell "1" looks like data; if the file has no header|{"key": "K/2", "kettle": "cup"}
+ada,DE\nbob,DE|--key ada|its cell "DE" looks like data|{"key": "K/bob", "DE": "DE"}
+1,kettle,1\n2,cup,4|--no-header --key column1|imported 2|{"key": "K/1", "column2": "kettle", "column3": 1} {"key": "K/2", "column2": "cup", "column3": 4}
+\xef\xbb\xbfa;1,5;2,5\r\nb;3,25;4,5|--columns id,x,y --key id|',' fits too|{"key": "K/a", "x": 1.5, "y": 2.5} {"key": "K/b", "x": 3.25, "y": 4.5}
+1,a;b,c\n2,d;e,f|--columns id,x,y --key id|imported 2|{"key": "K/1", "x": "a;b", "y": "c"} {"key": "K/2", "x": "d;e", "y": "f"}
+id,x\n1,a|--columns id,x --key id|if it is the header|{"key": "K/'1'", "x": "a"} {"key": "K/id", "x": "x"}
+Nr,Nr\n1,a|--columns id,x --header-line 1 --key id|imported 1|{"key": "K/1", "x": "a"}
+EOF
+shows 'imported 1' import - --kind Hidden --unindexed o.a <<<'{"o": {"a": 1, "b": 1}}'
+shows '0 results' gql 'SELECT * FROM Hidden WHERE o.a = 1'
+shows '1 result' gql 'SELECT * FROM Hidden WHERE o.b = 1'
+shows 'further notes on values inside' import - --kind Map --dry-run <<<"{\"id\": 1, \"o\": {$(seq -f '"k%g": [1, 0.5]' -s, 50)}}"
+"$strata" import - --kind Plain --dry-run <<<$'id,address1,Q1 2024,e-mail\n1,a,2,b' 2>&1 | grep note: && fail "a header has a note"
+
+while IFS='|' read -r wanted file text flags; do
+  printf '%b' "$text" >"$file"
+  read -ra flags <<<"$flags"
+  refuses "$wanted" import "$file" --dry-run "${flags[@]}"
+done <<'EOF'
+line 2: column a: $oid: it is not a string of 24|bad.json|{"a":1}\n{"a":{"$oid":"x"}}|--kind B --from mongodb
+$numberLong: "1.5": it is not of the type integer|bad.json|{"a":{"$numberLong":"1.5"}}|--kind B --from mongodb
+the key: it is not of the type integer|bad.json|{"_id":{"$oid":"64b000000000000000000001"}}|--kind B --key _id --from json
+line 2, element 2: column a: 5 does not name its type|bad.json|{"Items":[{"a":{"N":"1"}},\n{"a":5}]}|--kind B --from dynamodb
+"1,250": it is not a plain number|bad.json|{"a":{"N":"1,250"}}|--kind B --from dynamodb
+the array is not closed|bad.json|{"Items":[{"a":{"N":"1"}}|--kind B --from dynamodb
+the page of the scan is not closed|bad.json|{"Items":[{"a":{"N":"1"}}],"Count"|--kind B --from dynamodb
+a page of the scan should begin|bad.json|{"Items":[]}{"a":{"N":"1"}}|--kind B --from dynamodb
+incremental export|bad.json|{"Metadata":{"WriteTimestampMicros":{"N":"1"}},"Keys":{}}|--kind B --from dynamodb
+--parent KIND:PARTITION_KEY|bad.json|{"Item":{"a":{"S":"x"}}}{"Item":{"a":{"S":"x"}}}|--kind B --key a
+line 3: the column of --parent has no value|bad.csv|a,b\n1,2\n,3|--kind B --parent P:a
+--parent takes KIND:COLUMN|bad.csv|a\n1|--kind B --parent a
+column r: x: the schema has no such field|bad.json|{"r":[{"x":1}]}|--kind B --schema schema.json
+column id: true does not have the type|bad.json|{"id":true}|--kind B --schema schema.json
+the schema bad.json: a table or record has no array|bad.json|{"id":1}|--kind B --schema bad.json
+--from bigquery needs --schema|bad.json|{}|--kind B --from bigquery
+this file is a table|bad.csv|a\n1|--kind B --schema schema.json
+--types: there is no column "o.q"|bad.json|{"o":{"p":1}}|--kind B --types o.q:text
+line 2: column o.p: "x": it is not of the type integer|bad.json|{"o":{"p":1}}\n{"o":{"p":"x"}}|--kind B --types o.p:integer
+--types o.p:text stores its JSON|bad.json|{"o":{"p":[[1]]}}|--kind B
+--no-header reads a file without|bad.csv|1,1\n2,3|--kind B
+it has 3 cells, but --columns has 2 names|bad.csv|1,2,3|--kind B --columns a,b
+Illegal string|bad.csv|a\n1|--kind B --database a/b
+an Excel spreadsheet (xlsx)|b.xlsx|PK\x03\x04....xl/workbook.xml|
+an OpenDocument spreadsheet|b.ods|PK\x03\x04....mimetypeapplication/vnd.oasis.opendocument.spreadsheet|--kind B
+an Excel spreadsheet (xls)|b.csv|\xd0\xcf\x11\xe0|--kind B
+a Parquet file|b.parquet|PAR1\x15\x04|--kind B
+an Avro file|b.avro|Obj\x01|
+an SQLite database|b|SQLite format 3\x00|
+a BSON file|b.bson|\x16\x00\x00\x00\x07_id\x00|
+xz -dc FILE|b.csv.xz|\xfd7zXZ\x00|
+EOF
+shows 'would import 1 entity' import - --kind Good --dry-run <<<$'PAR1,PAR2\n1,2'
+
+# The limits of index entries: their number, with and without a composite index, the length of one, and their size.
+long=$(printf '%1400s' '' | tr ' ' x)
+printf '{"a": 1}\n{"a": [%s]}\n' "$(seq -s, 25000)" >entries.json
+refuses 'entries.json, line 2: too much is indexed' import entries.json --kind Run --dry-run
+shows 'imported 2' import entries.json --kind Run --unindexed a
+printf '{"a": [%s], "b": [%s]}\n' "$(seq -s, 150)" "$(seq -s, 150)" >pairs.json
+shows 'would import 1' import pairs.json --kind Pair --dry-run
+printf 'indexes:\n- kind: Pair\n  properties:\n  - name: a\n  - name: b\n' >index.yaml
+shows ready index load index.yaml
+refuses 'more than 20000 index entries' import pairs.json --kind Pair --dry-run
+echo "{\"$long\": {\"$long\": {\"$long\": {\"$long\": {\"$long\": {\"$long\": 1}}}}}}" >deep.json
+refuses "an index entry's key is longer" import deep.json --kind Deep --dry-run
+echo "{\"id\": \"$long\", \"a\": [$(seq -s, 19000)]}" >heavy.json
+refuses 'more than 24 MiB' import heavy.json --kind Heavy --key id --dry-run
+# Each of these entities fits into a commit, but not all of them together.
+for i in {1..12}; do echo "{\"id\": \"$i$long\", \"a\": [$(seq -s, 2200)]}"; done >heavy.json
+shows 'imported 12' import heavy.json --kind Heavy --key id
+shows 'n: 12' gql 'SELECT COUNT(*) AS n FROM Heavy'
+
+# Parsed whole, each of these files would take more than 400 MB. A sanitizer needs that address space itself.
+echo "{\"a\": [$(yes 1 | head -7000000 | paste -sd,)]}" >large.json
+echo "{\"a\": {$(seq -f "\"%g\":[$(yes '{}' | head -1500 | paste -sd,)]" -s, 1000)}}" >frame.json
+(
+  (ulimit -v 400000 && "$strata" version) >/dev/null 2>&1 && ulimit -v 400000
+  refuses 'line 1: the JSON is too large for one entity' import large.json --kind Large --dry-run
+  shows 'would import 1000 entities' import frame.json --kind Large --dry-run
+  exit "$failed"
+) || failed=1
+exit "$failed"
