@@ -20,6 +20,8 @@
 enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64, COMMIT_ENTITIES = 2000, COMMITS_MAX = 4 };
 enum {
     COMMIT_BYTES = TXN_COMMIT_MAX / 4, /* the rows of replaced entities need room too */
+    SMALL_ENTITY_BYTES = 2000, /* an index entry may have each byte twice, and the kind again */
+    SMALL_KEY_BYTES = 200,
     INDEXES_TIMEOUT_S = 5
 };
 
@@ -68,6 +70,21 @@ static struct base_status source_next(void *self, struct base_arena *arena, qry_
     return status;
 }
 
+/* Weighing costs about as much as reading. A small entity with a short key is far from all limits,
+ * unless a composite index multiplies its values. It counts as nothing. */
+static struct base_status weigh(struct importing *im, const qry_entity *entity, size_t *bytes)
+{
+    struct base_bytes kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
+    bool small = ch_proto_size(&entity->base) <= SMALL_ENTITY_BYTES &&
+                 ch_proto_size(&entity->key->base) <= SMALL_KEY_BYTES;
+
+    for (size_t i = 0; small && i < im->index_count; i++)
+        small = !base_bytes_eq(im->indexes[i].kind, kind);
+    *bytes = 0;
+    return small ? BASE_STATUS_OK
+                 : qry_entity_weigh(entity, im->indexes, im->index_count, &im->checked, bytes);
+}
+
 /* It gets one entity at a time, so the source is still at its line. */
 static struct base_status check(void *self, qry_mutation **upserts, size_t count)
 {
@@ -80,8 +97,7 @@ static struct base_status check(void *self, qry_mutation **upserts, size_t count
     if (!im->is_folder)
         BASE_TRY(qry_check_entity(&im->importer.scope, entity, &im->checked));
     BASE_TRY(base_status_wrap(
-        qry_entity_weigh(entity, im->indexes, im->index_count, &im->checked, &bytes),
-        "too much is indexed%s",
+        weigh(im, entity, &bytes), "too much is indexed%s",
         im->is_folder || im->source.format == CLI_FORMAT_REST ? "" : " (see --unindexed)"));
     im->heaviest = MAX(im->heaviest, bytes);
     cli_summary_add(&im->schema, &im->checked, entity);
@@ -104,11 +120,10 @@ static size_t commit_count(struct importing *im, qry_mutation **upserts, size_t 
     if (im->heaviest * count <= COMMIT_BYTES)
         return count;
     for (size_t sum = 0; taken < count && sum < COMMIT_BYTES; taken++) {
-        size_t bytes = 0;
+        size_t bytes;
 
         base_arena_reset(&im->checked);
-        base_status_drop(qry_entity_weigh(upserts[taken]->upsert, im->indexes, im->index_count,
-                                          &im->checked, &bytes));
+        base_status_drop(weigh(im, upserts[taken]->upsert, &bytes));
         sum += bytes;
         if (taken > 0 && sum > COMMIT_BYTES)
             break;
