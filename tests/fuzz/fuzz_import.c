@@ -23,18 +23,23 @@ const char *cli_text(const struct cli_args *args, const char *name, const char *
 {
     if (strcmp(name, "--key") == 0)
         return given.format != CLI_FOLDER && !fuzz_below(8) ? "name" : NULL;
+    if (strcmp(name, "--from") == 0 && given.format == CLI_JSONL && !fuzz_below(4))
+        return fuzz_below(2) ? "mongodb" : "dynamodb";
     bool often = given.format == CLI_CSV ? fuzz_below(4) : given.format && !fuzz_below(3);
     return often && strcmp(name, "--kind") == 0 ? "City" : NULL;
 }
 
 bool cli_has(const struct cli_args *args, const char *name)
 {
+    if (strcmp(name, "--no-header") == 0)
+        return given.format == CLI_CSV && !fuzz_below(8);
     return given.format != CLI_FOLDER && strcmp(name, "--types") == 0 && !fuzz_below(3);
 }
 
 const char *cli_list(const struct cli_args *args, const char *name, struct base_arena *arena)
 {
-    return base_arena_printf(arena, "size:%s", cli_as_names[1 + fuzz_below(CLI_AS_COUNT - 1)]);
+    return base_arena_printf(arena, "size%s:%s", fuzz_below(4) ? "" : ".a",
+                             cli_as_names[1 + fuzz_below(CLI_AS_COUNT - 1)]);
 }
 
 int64_t cli_number(const struct cli_args *args, const char *name, int64_t fallback)
@@ -159,6 +164,11 @@ static const char *const lines[] = {
     "[{\"key\": \"City/5\", \"name\": \"a\", \"size\": [1, 2.5]},\n{\"key\": \"City/6\", \"size\": "
     "\"1,250\"}]",
     "{\"name\": {\"0\": \"a\\\"}\", \"1\": null}, \"size\": {\"0\": [1.5, {}], \"1\": 1e-400}}",
+    ("{\"name\": {\"$oid\": \"64b000000000000000000001\"}, \"size\": {\"a\": [{\"$date\": -5}, "
+     "{\"$numberDecimal\": \"1.10\"}, NaN, {\"$binary\": \"AP8B\", \"$type\": \"4\"}, [2.5]]}}"),
+    ("{\"Items\": [{\"name\": {\"N\": \"1\"}, \"size\": {\"M\": {\"a\": {\"NS\": [\".5\", "
+     "\"7\"]}}}}, "
+     "{\"name\": {\"B\": \"AP8B\"}}], \"NextToken\": \"x\"}\n{\"Items\": []}"),
     NULL
 };
 static const char *const line_pieces[] = { "{",

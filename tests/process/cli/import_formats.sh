@@ -73,6 +73,7 @@ ada,DE\nbob,DE|--key ada|its cell "DE" looks like data|{"key": "K/bob", "DE": "D
 \xef\xbb\xbfa;1,5;2,5\r\nb;3,25;4,5|--columns id,x,y --key id|',' fits too|{"key": "K/a", "x": 1.5, "y": 2.5} {"key": "K/b", "x": 3.25, "y": 4.5}
 1,a;b,c\n2,d;e,f|--columns id,x,y --key id|imported 2|{"key": "K/1", "x": "a;b", "y": "c"} {"key": "K/2", "x": "d;e", "y": "f"}
 id,x\n1,a|--columns id,x --key id|if it is the header|{"key": "K/'1'", "x": "a"} {"key": "K/id", "x": "x"}
+Stock,\n1,a|--columns id,x --key id|remove it if it is a title|{"key": "K/'1'", "x": "a"} {"key": "K/Stock"}
 Nr,Nr\n1,a|--columns id,x --header-line 1 --key id|imported 1|{"key": "K/1", "x": "a"}
 EOF
 shows 'imported 1' import - --kind Hidden --unindexed o.a <<<'{"o": {"a": 1, "b": 1}}'
@@ -107,7 +108,8 @@ this file is a table|bad.csv|a\n1|--kind B --schema schema.json
 line 2: column o.p: "x": it is not of the type integer|bad.json|{"o":{"p":1}}\n{"o":{"p":"x"}}|--kind B --types o.p:integer
 --types o.p:text stores its JSON|bad.json|{"o":{"p":[[1]]}}|--kind B
 --no-header reads a file without|bad.csv|1,1\n2,3|--kind B
-it has 3 cells, but --columns has 2 names|bad.csv|1,2,3|--kind B --columns a,b
+line 2: it has 2 cells, but the first row has 1|bad.csv|Stock\n1,2|--kind B --no-header
+--columns has 2 names, but the row has 3 cells|bad.csv|1,2,3|--kind B --columns a,b
 Illegal string|bad.csv|a\n1|--kind B --database a/b
 an Excel spreadsheet (xlsx)|b.xlsx|PK\x03\x04....xl/workbook.xml|
 an OpenDocument spreadsheet|b.ods|PK\x03\x04....mimetypeapplication/vnd.oasis.opendocument.spreadsheet|--kind B

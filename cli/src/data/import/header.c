@@ -119,19 +119,30 @@ static struct base_status labels_name(struct cli_source *source, const struct cl
     return BASE_STATUS_OK;
 }
 
+bool cli_row_fits(const struct cli_csv_cell *cells, size_t count, size_t width)
+{
+    while (count > width && cli_trimmed(cells[count - 1].text).len == 0)
+        count--;
+    return count == width;
+}
+
 /* Replaces the cells of the first row by the names of --columns, or by column1, column2 and so on. */
 static struct base_status names_give(struct cli_schema *schema, struct cli_csv_cell **cells,
                                      size_t *count)
 {
     const char *given = schema->flags->columns;
     char *names = given ? base_arena_strdup(schema->arena, given) : NULL;
-    size_t named = given ? names_count(given) : *count, filled = *count;
+    size_t named = given ? names_count(given) : *count;
 
-    while (filled > named && cli_trimmed((*cells)[filled - 1].text).len == 0)
-        filled--;
-    if (filled != named)
-        return BAD("it has %zu cells, but --columns has %zu names; see also --separator", filled,
-                   named);
+    if (!cli_row_fits(*cells, *count, named))
+        return BAD(
+            "--columns has %zu names, but the row has %zu cell%s; remove any title above the "
+            "rows, or see --separator",
+            named, *count, *count == 1 ? "" : "s");
+    if (schema->flags->no_header && named > 1 && cli_row_fits(*cells, *count, 1))
+        cli_schema_note(schema,
+                        "the first row has a value only in its first cell, and is stored as "
+                        "an entity; remove it if it is a title");
     *count = named;
     *cells = BASE_NEW_ARRAY(schema->arena, struct cli_csv_cell, named);
     for (size_t i = 0; i < named; i++) {

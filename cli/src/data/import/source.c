@@ -49,6 +49,10 @@ static struct base_status table_row(struct cli_source *source, struct base_arena
     BASE_TRY(cli_read_row(&source->reader, arena, &cells, &count));
     if (count == 0)
         return BASE_STATUS_OK;
+    if (source->schema->flags->no_header && !cli_row_fits(cells, count, source->width))
+        return BAD("it has %zu cells, but the first row has %zu; remove any title above the rows, "
+                   "or see --separator",
+                   count, source->width);
     if (count < source->width)
         return BAD("it has only %zu of the %zu cells that the header names", count, source->width);
     row->fields = BASE_NEW_ARRAY(arena, struct cli_field, source->width);
@@ -59,7 +63,7 @@ static struct base_status table_row(struct cli_source *source, struct base_arena
             row->fields[row->count++] = (struct cli_field){ source->header[i], cells[i] };
         else if (cli_trimmed(cells[i].text).len > 0)
             return BAD("cell %zu has a value, but the header has no name for it; put quotes around "
-                       "a cell with \"%c\", or see --header-line and --separator",
+                       "a cell with \"%c\", or see --header-line, --no-header and --separator",
                        i + 1, source->reader.separator);
     }
     return BASE_STATUS_OK;

@@ -58,6 +58,8 @@ const char *cli_source_name(const struct cli_source *source);
 void cli_layout_find(struct cli_source *source);
 /* Goes from the start of the file to its first row. The first call makes the columns. */
 struct base_status cli_header_read(struct cli_source *source) BASE_MUST_CHECK;
+/* Whether a row has `width` cells, apart from empty ones after them. */
+bool cli_row_fits(const struct cli_csv_cell *cells, size_t count, size_t width);
 /* Adds a note if the header may be a row of data, or a row the header. */
 void cli_header_doubt(struct cli_source *source);
 
