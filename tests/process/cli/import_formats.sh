@@ -54,6 +54,8 @@ done <<'EOF'
 {"Items":[],"NextToken":"x"}{"Items":[{"id":{"N":"1"}}],"LastEvaluatedKey":{"id":{"N":"1"}}}|--key id|the scan ends before|{"key": "K/1"}
 {"id":"5","at":"2024-03-04 05:06:07.123456 UTC","raw":"+/8=","zip":"01","f":[1,2.5,"NaN"],"ok":true}|--key id --schema schema.json|raw blob 1|{"key": "K/5", "at": "2024-03-04T05:06:07.123456Z", "raw": "+/8=", "zip": "01", "f": [1.0, 2.5, "NaN"], "ok": true}
 {"id":"5","sum":"3","j":{"x":[1]},"r":[{"n":"-9007199254740993","d":"0.10000000000000000001"}]}|--key id --schema table.json|in column r.d, a double rounds|{"key": "K/5", "sum": 3.0, "j": {"x": [1]}, "r": [{"n": -9007199254740993, "d": 0.1}]}
+{"id":"5","sum":"19.90"}|--key id --schema schema.json|in column sum, a decimal is stored as a double|{"key": "K/5", "sum": 19.9}
+{"id":"5","sum":"19.90"}|--key id --schema schema.json --types sum:text|sum text 1|{"key": "K/5", "sum": "19.90"}
 {"id":"5","day":"2024-03-04","at":null}|--key id --schema schema.json|--types day:timestamp|{"key": "K/5", "day": "2024-03-04", "at": null}
 {"id":"5","at":"2024-03-04 05:06:07 UTC"}|--key id|--schema with the output|{"key": "K/'5'", "at": "2024-03-04 05:06:07 UTC"}
 {"id":1,"o":{"p":2}}{"id":2,"o":[{"p":1.5}]}|--key id|column o.p has integers among doubles|{"key": "K/1", "o": {"p": 2}} {"key": "K/2", "o": [{"p": 1.5}]}

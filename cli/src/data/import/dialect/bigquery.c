@@ -8,7 +8,7 @@ enum { RECORDS_MAX = 15 }; /* BigQuery nests no deeper */
 struct cli_bigquery_field {
     const char *name;
     enum cli_as type; /* CLI_AS_JSON: a record. CLI_AS_NONE: the value stays as it is. */
-    bool repeated;
+    bool repeated, decimal;
     struct cli_bigquery_fields fields;
 };
 
@@ -16,18 +16,30 @@ struct cli_bigquery_field {
 static const struct {
     const char *name;
     enum cli_as type;
+    bool decimal;
 } types[] = {
-    { "STRING", CLI_AS_TEXT },         { "BYTES", CLI_AS_BLOB },
-    { "INTEGER", CLI_AS_INTEGER },     { "INT64", CLI_AS_INTEGER },
-    { "FLOAT", CLI_AS_DOUBLE },        { "FLOAT64", CLI_AS_DOUBLE },
-    { "NUMERIC", CLI_AS_DOUBLE },      { "DECIMAL", CLI_AS_DOUBLE },
-    { "BIGNUMERIC", CLI_AS_DOUBLE },   { "BIGDECIMAL", CLI_AS_DOUBLE },
-    { "BOOLEAN", CLI_AS_BOOLEAN },     { "BOOL", CLI_AS_BOOLEAN },
-    { "TIMESTAMP", CLI_AS_TIMESTAMP }, { "DATE", CLI_AS_TEXT },
-    { "DATETIME", CLI_AS_TEXT },       { "TIME", CLI_AS_TEXT },
-    { "INTERVAL", CLI_AS_TEXT },       { "GEOGRAPHY", CLI_AS_TEXT },
-    { "RECORD", CLI_AS_JSON },         { "STRUCT", CLI_AS_JSON },
-    { "JSON", CLI_AS_NONE },           { "RANGE", CLI_AS_NONE },
+    { "STRING", CLI_AS_TEXT },
+    { "BYTES", CLI_AS_BLOB },
+    { "INTEGER", CLI_AS_INTEGER },
+    { "INT64", CLI_AS_INTEGER },
+    { "FLOAT", CLI_AS_DOUBLE },
+    { "FLOAT64", CLI_AS_DOUBLE },
+    { "NUMERIC", CLI_AS_DOUBLE, true },
+    { "DECIMAL", CLI_AS_DOUBLE, true },
+    { "BIGNUMERIC", CLI_AS_DOUBLE, true },
+    { "BIGDECIMAL", CLI_AS_DOUBLE, true },
+    { "BOOLEAN", CLI_AS_BOOLEAN },
+    { "BOOL", CLI_AS_BOOLEAN },
+    { "TIMESTAMP", CLI_AS_TIMESTAMP },
+    { "DATE", CLI_AS_TEXT },
+    { "DATETIME", CLI_AS_TEXT },
+    { "TIME", CLI_AS_TEXT },
+    { "INTERVAL", CLI_AS_TEXT },
+    { "GEOGRAPHY", CLI_AS_TEXT },
+    { "RECORD", CLI_AS_JSON },
+    { "STRUCT", CLI_AS_JSON },
+    { "JSON", CLI_AS_NONE },
+    { "RANGE", CLI_AS_NONE },
 };
 
 /* ---- the schema ---- */
@@ -67,7 +79,8 @@ static struct base_status field_add(struct base_arena *arena, const qry_value *o
     struct cli_bigquery_field *field = &fields->items[fields->count++];
 
     *field = (struct cli_bigquery_field){ base_bytes_cstr(arena, name), types[i].type,
-                                          cli_is_word(text_of(object, "mode"), "REPEATED") };
+                                          cli_is_word(text_of(object, "mode"), "REPEATED"),
+                                          types[i].decimal };
     return field->type == CLI_AS_JSON
                ? fields_add(arena, member(object, "fields"), depth + 1, &field->fields)
                : BASE_STATUS_OK;
@@ -130,6 +143,7 @@ static struct base_status one_translate(struct cli_translation *t,
 {
     enum cli_as type = cli_as_of(*value);
 
+    t->changes |= field->decimal && type != CLI_AS_NONE ? CLI_DECIMAL : 0;
     if (field->type == CLI_AS_JSON && cli_is_object(*value)) {
         for (size_t i = 0; i < (*value)->entity_value->n_properties; i++) {
             qry_property *inner = (*value)->entity_value->properties[i];

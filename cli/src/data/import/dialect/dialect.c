@@ -14,6 +14,7 @@ static const char *const changes[] = {
     "an internal $timestamp is stored as an object with its seconds t and its counter i",
     "code or a symbol is stored as text",
     "$minKey, $maxKey, $dbPointer or code with a scope is stored as the object that spells it",
+    "a decimal is stored as a double, which is binary; the type text in --types keeps it exact",
 };
 
 enum cli_dialect cli_dialect_sign(struct base_bytes object)
@@ -41,8 +42,20 @@ struct base_status cli_dialect_parse(enum cli_dialect dialect, struct base_arena
     return dialect == CLI_DYNAMODB ? cli_dynamodb_unwrap(row) : BASE_STATUS_OK;
 }
 
+/* Whether --types names the column, or a value inside it. */
+static bool has_declared(const struct cli_schema *schema, const struct cli_column *column)
+{
+    for (size_t i = 0; i < schema->inner.count; i++)
+        if (schema->inner.columns[i]->root == column && schema->inner.columns[i]->declared)
+            return true;
+    return column->declared;
+}
+
 static void changes_note(struct cli_schema *schema, struct cli_column *column, unsigned found)
 {
+    if (found & ~column->noted_changes & CLI_DECIMAL &&
+        (column->is_key || has_declared(schema, column)))
+        column->noted_changes |= CLI_DECIMAL;
     for (size_t i = 0; i < sizeof(changes) / sizeof(*changes); i++)
         if (found & ~column->noted_changes & 1U << i)
             cli_schema_note(schema, "in column %s, %s", cli_cell_shown(schema->arena, column->name),

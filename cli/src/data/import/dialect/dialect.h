@@ -52,6 +52,7 @@ enum cli_change {
     CLI_CLOCK = 1 << 5,
     CLI_CODE = 1 << 6,
     CLI_OPAQUE = 1 << 7,
+    CLI_DECIMAL = 1 << 8,
 };
 
 /* Of one member. Each number of the result must get its spelling in `numerals`, in order. */

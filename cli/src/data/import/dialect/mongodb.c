@@ -160,7 +160,7 @@ static const struct wrapper {
     { "$numberInt", NULL, integer_unwrap },
     { "$numberLong", NULL, integer_unwrap },
     { "$numberDouble", NULL, double_unwrap },
-    { "$numberDecimal", NULL, double_unwrap },
+    { "$numberDecimal", NULL, double_unwrap, CLI_DECIMAL },
     { "$binary", NULL, binary_unwrap },
     { "$binary", "$type", binary_unwrap },
     { "$uuid", NULL, text_unwrap },
