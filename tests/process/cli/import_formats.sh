@@ -145,7 +145,7 @@ shows 'n: 12' gql 'SELECT COUNT(*) AS n FROM Heavy'
 
 # Parsed whole, each of these files would take more than 400 MB. A sanitizer needs that address space itself.
 echo "{\"a\": [$(yes 1 | head -7000000 | paste -sd,)]}" >large.json
-echo "{\"a\": {$(seq -f "\"%g\":[$(yes '{}' | head -1500 | paste -sd,)]" -s, 1000)}}" >frame.json
+echo "{\"a\": {$(seq -f "\"%g\":[$(yes '{}' | head -1100 | paste -sd,)]" -s, 1000)}}" >frame.json
 (
   (ulimit -v 400000 && "$strata" version) >/dev/null 2>&1 && ulimit -v 400000
   refuses 'line 1: the JSON is too large for one entity' import large.json --kind Large --dry-run

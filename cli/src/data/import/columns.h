@@ -101,8 +101,8 @@ void cli_schema_note_add(struct cli_schema *schema, const char *note);
 /* Finds or adds a column. It fails for a name that is too long, or past CLI_COLUMNS_MAX. */
 struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
                                      struct cli_column **column) BASE_MUST_CHECK;
-/* The same for an inner column. NULL: it is beyond the limits, which are wider if it is `named` by a
- * flag. */
+/* The same for an inner column. NULL: it is beyond the limits, which are wider if it is `named`
+ * by a flag. */
 struct cli_column *cli_schema_inner(struct cli_schema *schema, struct base_bytes name, bool named);
 /* The column that a flag names: exactly, or else in another letter case. */
 struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,

@@ -44,8 +44,8 @@ static size_t names_count(const char *list)
 }
 
 /* A row of data may have more decimal commas than separators, so its most frequent mark does not
- * tell. The separator is one that gives all rows the same width. A comma is the last choice, because
- * a file with commas rarely has as many of another mark in each row. */
+ * tell. The separator is one that gives all rows the same width. A comma is the last choice,
+ * because a file with commas rarely has as many of another mark in each row. */
 static void separator_probe(struct cli_source *source)
 {
     const char *names = source->schema->flags->columns;
@@ -126,7 +126,8 @@ bool cli_row_fits(const struct cli_csv_cell *cells, size_t count, size_t width)
     return count == width;
 }
 
-/* Replaces the cells of the first row by the names of --columns, or by column1, column2 and so on. */
+/* Replaces the cells of the first row by the names of --columns, or by column1, column2 and so
+ * on. */
 static struct base_status names_give(struct cli_schema *schema, struct cli_csv_cell **cells,
                                      size_t *count)
 {

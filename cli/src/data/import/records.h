@@ -24,7 +24,7 @@ enum cli_json_state {
  * next call, and only its brackets are checked. Empty: there is none. */
 struct base_status cli_read_object(struct cli_reader *reader, enum cli_json_state *state,
                                    struct base_bytes *object) BASE_MUST_CHECK;
-/* The same, but if the file has the pages of a DynamoDB scan, {"Items": […], …}, the objects are
+/* The same, but if the file has the pages of a DynamoDB scan, {"Items": [...]}, the objects are
  * their items. *partial is set at the end of a page: whether it names a further one. */
 struct base_status cli_read_item(struct cli_reader *reader, enum cli_json_state *state,
                                  bool *partial, struct base_bytes *object) BASE_MUST_CHECK;

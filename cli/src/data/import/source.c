@@ -387,8 +387,8 @@ static void key_decide(struct cli_schema *schema, struct cli_column *column, boo
                     : base_arena_printf(schema->arena, "; --types %s:integer converts them", name));
 }
 
-/* The flags name columns, and JSON has no header. So a JSON file is surveyed again for the spellings
- * in the declared columns, and for the inner columns that a flag names. */
+/* The flags name columns, and JSON has no header. So a JSON file is surveyed again for the
+ * spellings in the declared columns, and for the inner columns that a flag names. */
 static CH_WAITS struct base_status survey_all(struct cli_source *source, struct base_arena *arena)
 {
     struct cli_schema *schema = source->schema;

@@ -1,6 +1,6 @@
 /* dynamodb.c: see dialect.h. In DynamoDB JSON each value is an object whose only member names its
- * type, such as {"N": "12"}. An export to S3 has a line {"Item": {…}} for each item. A scan has them
- * in an array "Items" (records.h). */
+ * type, such as {"N": "12"}. An export to S3 has a line {"Item": {…}} for each item. A scan has
+ * them in an array "Items" (records.h). */
 #include "dialect.h"
 
 static const struct {

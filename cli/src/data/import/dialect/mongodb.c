@@ -1,6 +1,6 @@
-/* mongodb.c: see dialect.h. MongoDB's Extended JSON wraps a value in an object that names its type,
- * such as {"$oid": "…"}. This reads the relaxed and the canonical form of version 2, and the strict
- * mode of version 1, which mongoexport wrote before MongoDB 4.2. */
+/* mongodb.c: see dialect.h. MongoDB's Extended JSON wraps a value in an object that names its
+ * type, such as {"$oid": "…"}. This reads the relaxed and the canonical form of version 2, and
+ * the strict mode of version 1, which mongoexport wrote before MongoDB 4.2. */
 #include <ctype.h>
 
 #include "dialect.h"
