@@ -6,14 +6,24 @@
  * half a file behind, whose rows without keys a second try would store again. */
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "common/origin.h"
+#include "import/foreign.h"
 #include "import/source.h"
 #include "queryapi/path.h"
+#include "queryapi/weight.h"
+#include "strata/queryapi/v1/indexes.strata.h"
 #include "transfer.h"
 
 enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64, COMMIT_ENTITIES = 2000, COMMITS_MAX = 4 };
+enum {
+    COMMIT_BYTES = TXN_COMMIT_MAX / 4, /* the rows of replaced entities need room too */
+    SMALL_ENTITY_BYTES = 2000, /* an index entry may have each byte twice, and the kind again */
+    SMALL_KEY_BYTES = 200,
+    INDEXES_TIMEOUT_S = 5
+};
 
 struct importing {
     struct cli_transfer t;
@@ -25,6 +35,9 @@ struct importing {
     struct cli_schema schema;
     struct cli_duplicates duplicates;
     struct qry_importer importer;
+    struct qry_index *indexes; /* the database's composite ones */
+    size_t index_count;
+    size_t heaviest;           /* bytes of an entity's rows, as far as the check has seen */
     bool at_entity;            /* the source has given one, so a failed check is about its line */
     bool makes_ids;            /* some entity has no complete key */
     struct base_arena checked; /* of one entity */
@@ -57,16 +70,36 @@ static struct base_status source_next(void *self, struct base_arena *arena, qry_
     return status;
 }
 
+/* Weighing costs about as much as reading. A small entity with a short key is far from all limits,
+ * unless a composite index multiplies its values. It counts as nothing. */
+static struct base_status weigh(struct importing *im, const qry_entity *entity, size_t *bytes)
+{
+    struct base_bytes kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
+    bool small = ch_proto_size(&entity->base) <= SMALL_ENTITY_BYTES &&
+                 ch_proto_size(&entity->key->base) <= SMALL_KEY_BYTES;
+
+    for (size_t i = 0; small && i < im->index_count; i++)
+        small = !base_bytes_eq(im->indexes[i].kind, kind);
+    *bytes = 0;
+    return small ? BASE_STATUS_OK
+                 : qry_entity_weigh(entity, im->indexes, im->index_count, &im->checked, bytes);
+}
+
 /* It gets one entity at a time, so the source is still at its line. */
 static struct base_status check(void *self, qry_mutation **upserts, size_t count)
 {
     struct importing *im = self;
     qry_entity *entity = upserts[0]->upsert;
     struct cli_place place = { im->source.reader.line, im->source.record };
+    size_t bytes;
 
     base_arena_reset(&im->checked);
     if (!im->is_folder)
         BASE_TRY(qry_check_entity(&im->importer.scope, entity, &im->checked));
+    BASE_TRY(base_status_wrap(
+        weigh(im, entity, &bytes), "too much is indexed%s",
+        im->is_folder || im->source.format == CLI_FORMAT_REST ? "" : " (see --unindexed)"));
+    im->heaviest = MAX(im->heaviest, bytes);
     cli_summary_add(&im->schema, &im->checked, entity);
     im->makes_ids |= qry_key_is_incomplete(entity->key);
     if (im->is_folder || qry_key_is_incomplete(entity->key))
@@ -78,26 +111,59 @@ static struct base_status check(void *self, qry_mutation **upserts, size_t count
     return cli_duplicates_add(&im->duplicates, base_buf_keep(&im->checked, &row), place);
 }
 
+/* How many of a batch's entities one commit takes. Their index entries may be many times as large
+ * as they are. */
+static size_t commit_count(struct importing *im, qry_mutation **upserts, size_t count)
+{
+    size_t taken = 0;
+
+    if (im->heaviest * count <= COMMIT_BYTES)
+        return count;
+    for (size_t sum = 0; taken < count && sum < COMMIT_BYTES; taken++) {
+        size_t bytes;
+
+        base_arena_reset(&im->checked);
+        base_status_drop(weigh(im, upserts[taken]->upsert, &bytes));
+        sum += bytes;
+        if (taken > 0 && sum > COMMIT_BYTES)
+            break;
+    }
+    return taken;
+}
+
+static CH_WAITS struct base_status commit_send(struct importing *im, qry_mutation **upserts,
+                                               size_t count)
+{
+    /* A commit that happened twice would make more ids, or might overtake a duplicate. */
+    bool repeatable = !im->makes_ids && !im->duplicates.count;
+    struct base_status status;
+
+    do
+        status = cli_db_commit(&im->t.db, upserts, count);
+    while (im->t.run.kind && cli_db_retries(&im->t.db, &im->t.run, &status, repeatable));
+    if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
+        status.code != BASE_PERMISSION_DENIED && status.code != BASE_FAILED_PRECONDITION)
+        im->unsure += count;
+    qry_run_fail(&im->t.run, base_status_copy(&status));
+    return status;
+}
+
 /* A batch that has waited for its turn is not sent after a failure. */
 static CH_WAITS struct base_status commit(void *self, qry_mutation **upserts, size_t count)
 {
     struct importing *im = self;
+    size_t done = 0;
 
     BASE_TRY(ch_outcome_status(ch_sem_acquire(&im->commits, 1, CH_NEVER), "wait for a commit"));
     struct base_status status = qry_run_check(&im->t.run);
 
-    if (!base_failed(status)) {
-        /* A commit that happened twice would make more ids, or might overtake a duplicate. */
-        bool repeatable = !im->makes_ids && !im->duplicates.count;
+    while (!base_failed(status) && done < count) {
+        size_t part = commit_count(im, upserts + done, count - done);
 
-        do
-            status = cli_db_commit(&im->t.db, upserts, count);
-        while (im->t.run.kind && cli_db_retries(&im->t.db, &im->t.run, &status, repeatable));
-        if (base_failed(status) && status.code != BASE_INVALID_ARGUMENT &&
-            status.code != BASE_PERMISSION_DENIED && status.code != BASE_FAILED_PRECONDITION)
-            im->unsure += count;
-        qry_run_fail(&im->t.run, base_status_copy(&status));
+        status = commit_send(im, upserts + done, part);
+        done += base_failed(status) ? 0 : part;
     }
+    im->unsure += base_failed(status) ? done : 0; /* the run counts only whole batches */
     ch_sem_release(&im->commits, 1);
     return status;
 }
@@ -150,8 +216,12 @@ static CH_WAITS struct base_status duplicates_judge(struct importing *im)
 
     /* Scripts rely on the last row of a column __key__ being stored. */
     if (im->flags.key && !im->keep_last)
-        return BAD("%s: %s; --keep-last stores the last entity of each key",
-                   cli_source_name(&im->source), text);
+        return BAD("%s: %s; --keep-last stores the last entity of each key%s",
+                   cli_source_name(&im->source), text,
+                   im->source.translator.dialect == CLI_DYNAMODB && !im->flags.parent
+                       ? "; if the table has a sort key, give --parent KIND:PARTITION_KEY --key "
+                         "SORT_KEY"
+                       : "");
     cli_schema_note(&im->schema, "%s; the last entity of each key is kept", text);
     return BASE_STATUS_OK;
 }
@@ -181,22 +251,38 @@ static bool is_file(const struct cli_transfer *t, enum cli_format *format)
            (*format != CLI_FORMAT_ANY || has_ending(t->path, "txt|gz") || !S_ISREG(file.st_mode));
 }
 
+/* Forgets all that a reading has found. */
+static void import_reset(struct importing *im)
+{
+    free(im->schema.spelled);
+    cli_duplicates_free(&im->duplicates);
+    im->schema = (struct cli_schema){ &im->t.db.cli->arena, &im->flags, im->t.db.name_space };
+    im->duplicates = (struct cli_duplicates){ KEYS_IN_MEMORY };
+    im->t.run = (struct qry_run){ { im->t.db.cli->env }, .tell = progress_show, .self = im };
+    im->at_entity = im->makes_ids = false;
+    im->heaviest = 0;
+}
+
 /* Call import_close even after a failure. */
 static CH_WAITS struct base_status import_open(struct importing *im)
 {
     const struct cli_import_flags *flags = &im->flags;
 
-    im->schema = (struct cli_schema){ &im->t.db.cli->arena, flags, im->t.db.name_space };
+    import_reset(im);
     im->source = (struct cli_source){ im->t.path, .schema = &im->schema };
-    im->duplicates.capacity = KEYS_IN_MEMORY;
-    im->t.run = (struct qry_run){ { im->t.db.cli->env }, .tell = progress_show, .self = im };
     im->is_folder = !is_file(&im->t, &im->source.format);
+    /* A file output-N of an export begins with a checksum, which may look like any format. */
     if (!im->is_folder)
         BASE_TRY(cli_source_open(&im->source));
+    else if (fnmatch("?(*/)output-+([0-9])", im->t.path, FNM_EXTMATCH) != 0)
+        BASE_TRY(base_status_wrap(cli_foreign_file_check(im->t.path), "%s", im->t.path));
     if ((im->is_folder || im->source.format == CLI_FORMAT_REST) &&
         (flags->kind || flags->key || flags->types || flags->unindexed))
         return BAD("--kind, --key, --types and --unindexed are for .csv, .tsv and plain JSON "
                    "files; --kinds chooses among the entities of an export");
+    if (im->is_folder && (flags->from || flags->schema || flags->no_header || flags->columns))
+        return BAD("--from, --schema, --no-header and --columns are for files whose names end in "
+                   ".json, .jsonl, .csv, .tsv or .txt, and for - as the path");
     return BASE_STATUS_OK;
 }
 
@@ -273,14 +359,68 @@ static bool can_repeat(const struct importing *im)
             stat(im->t.path, &file) == 0 && S_ISREG(file.st_mode));
 }
 
+/* Their entries count towards an entity's limits. The other checks need no cluster. */
+static CH_WAITS struct base_status indexes_fetch(struct importing *im)
+{
+    Strata__Queryapi__V1__ListRequest request = STRATA__QUERYAPI__V1__LIST_REQUEST__INIT;
+    Strata__Queryapi__V1__ListReply *reply;
+    struct cli_db db = im->t.db;
+    struct base_arena *arena = &db.cli->arena;
+
+    BASE_TRY(qry_check_scope(
+        &(struct qry_scope){ base_bytes_str(db.project), base_bytes_str(db.database) }));
+    request.project_id = ch_data_str(db.project);
+    request.database_id = ch_data_str(db.database);
+    db.patience = INDEXES_TIMEOUT_S * CH_S;
+    struct base_status status = cli_db_call_into(
+        &db, &strata__queryapi__v1__indexes__service.methods[STRATA__QUERYAPI__V1__INDEXES__LIST],
+        &request, arena, &reply);
+
+    if (base_failed(status)) {
+        fprintf(stderr, "note: the file is checked without the database's composite indexes: %s\n",
+                base_status_text(&status));
+        base_status_free(&status);
+        return BASE_STATUS_OK;
+    }
+    im->indexes = BASE_NEW_ARRAY(arena, struct qry_index, reply->n_indexes);
+    for (size_t i = 0; i < reply->n_indexes; i++)
+        im->index_count += base_status_drop(qry_index_of_proto(
+                               reply->indexes[i], arena, &im->indexes[im->index_count])) == BASE_OK;
+    return BASE_STATUS_OK;
+}
+
+/* Scripts rely on what the plain reading stores. So a file is read in the dialect that it shows
+ * only if a flag says so, or if it cannot be imported as plain JSON. */
+static CH_WAITS struct base_status import_check(struct importing *im, bool dry_run)
+{
+    const struct cli_source *source = &im->source;
+    struct base_status status = import_open(im);
+
+    if (im->is_folder && !dry_run)
+        return status;
+    bool opened = !base_failed(status);
+
+    if (opened) {
+        BASE_TRY(indexes_fetch(im));
+        status = check_all(im);
+    }
+    if (status.code != BASE_INVALID_ARGUMENT || source->transposed ||
+        (source->sign != CLI_MONGODB && source->sign != CLI_DYNAMODB))
+        return status;
+    base_status_drop(qry_run_end(&im->t.run, status));
+    import_reset(im);
+    BASE_TRY(cli_source_translate(&im->source));
+    if (!opened)
+        BASE_TRY(indexes_fetch(im));
+    return check_all(im);
+}
+
 static CH_WAITS struct base_status import(struct importing *im, const struct cli_args *args,
                                           bool dry_run)
 {
     const struct cli_schema *schema = &im->schema;
-    struct base_status status = import_open(im);
+    struct base_status status = import_check(im, dry_run);
 
-    if (!base_failed(status) && (dry_run || !im->is_folder))
-        status = check_all(im);
     for (size_t i = 0; i < schema->note_count; i++)
         fprintf(stderr, "note: %s\n", schema->notes[i]);
     BASE_TRY(base_status_wrap(status, "nothing is stored"));
@@ -304,24 +444,60 @@ static const char *list_of(struct cli *cli, const struct cli_args *args, const c
     return cli_has(args, flag) ? cli_list(args, flag, &cli->arena) : NULL;
 }
 
-static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
+static struct cli_import_flags flags_of(struct cli *cli, const struct cli_args *args)
 {
     const char *infer = cli_text(args, "--infer", NULL);
-    struct importing im = {
-        .flags = { cli_text(args, "--kind", NULL), cli_text(args, "--key", NULL),
-                   list_of(cli, args, "--types"), list_of(cli, args, "--unindexed"),
-                   cli_text(args, "--encoding", NULL), cli_text(args, "--decimal", NULL),
-                   cli_text(args, "--date-order", NULL), cli_text(args, "--separator", NULL),
-                   (uint64_t)cli_number(args, "--header-line", 0), cli_text(args, "--orient", NULL),
-                   infer && strcmp(infer, "cell") == 0 },
-        .keep_last = cli_has(args, "--keep-last")
+    struct cli_import_flags flags = {
+        .kind = cli_text(args, "--kind", NULL),
+        .key = cli_text(args, "--key", NULL),
+        .types = list_of(cli, args, "--types"),
+        .unindexed = list_of(cli, args, "--unindexed"),
+        .encoding = cli_text(args, "--encoding", NULL),
+        .decimal = cli_text(args, "--decimal", NULL),
+        .date_order = cli_text(args, "--date-order", NULL),
+        .separator = cli_text(args, "--separator", NULL),
+        .header_line = (uint64_t)cli_number(args, "--header-line", 0),
+        .orient = cli_text(args, "--orient", NULL),
+        .per_cell = infer && strcmp(infer, "cell") == 0,
+        .nested = infer && strcmp(infer, "nested") == 0,
+        .columns = list_of(cli, args, "--columns"),
+        .parent = cli_text(args, "--parent", NULL),
+        .from = cli_text(args, "--from", NULL),
+        .schema = cli_text(args, "--schema", NULL),
     };
-    const char *separator = im.flags.separator;
-    bool dry_run = cli_has(args, "--dry-run");
+
+    flags.no_header = cli_has(args, "--no-header") || (flags.columns && !flags.header_line);
+    return flags;
+}
+
+/* NULL: the flags go together. */
+static const char *flags_fault(const struct cli_import_flags *flags)
+{
+    const char *separator = flags->separator;
 
     if (separator && strcmp(separator, "tab") != 0 &&
         (strlen(separator) != 1 || *separator < '\t' || strchr("\" \r\n", *separator)))
-        return cli_usage(args, "--separator takes one character such as \";\", or the word tab");
+        return "--separator takes one character such as \";\", or the word tab";
+    if (flags->no_header && flags->header_line)
+        return "--no-header and --header-line contradict each other";
+    if (flags->parent && (!flags->kind || fnmatch("[!:]*:?*", flags->parent, 0) != 0))
+        return "--parent takes KIND:COLUMN, such as Customer:customer_id, and needs --kind";
+    if (flags->from && strcmp(flags->from, "bigquery") == 0 && !flags->schema)
+        return "--from bigquery needs --schema, with the output of bq show --schema";
+    if (flags->from && strcmp(flags->from, "bigquery") != 0 && flags->schema)
+        return "--schema is only for --from bigquery";
+    return NULL;
+}
+
+static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
+{
+    struct importing im = { .flags = flags_of(cli, args),
+                            .keep_last = cli_has(args, "--keep-last") };
+    const char *fault = flags_fault(&im.flags);
+    bool dry_run = cli_has(args, "--dry-run");
+
+    if (fault)
+        return cli_usage(args, "%s", fault);
     int failed = cli_transfer_open(&im.t, cli, args);
 
     if (failed)
@@ -342,13 +518,21 @@ const struct cli_command cli_import_commands[] = {
       CLI_FLAGS(
           { "--kind", CLI_TEXT, "KIND", "The kind of rows that have no full key." },
           { "--key", CLI_TEXT, "COLUMN", "The column of IDs or names." },
+          { "--parent", CLI_TEXT, "KIND:COLUMN",
+            "The kind of each entity's parent, and the column of its IDs or names." },
+          { "--from", CLI_CHOICE, "json|mongodb|dynamodb|bigquery",
+            "Whether a JSON file is plain, or has the types of another database." },
+          { "--schema", CLI_PATH, "FILE",
+            "The output of bq show --schema, for the types of a JSON file from BigQuery." },
           { "--types", CLI_LIST, "NAME:TYPE,...",
             "The types of these columns: text, integer, double, boolean, timestamp, blob, key, "
-            "point or json." },
-          { "--infer", CLI_CHOICE, "column|cell",
-            "Whether each column gets one type, which is the default, or each cell its own." },
+            "point or json. A name such as offer.price reaches into objects." },
+          { "--infer", CLI_CHOICE, "column|nested|cell",
+            "Whether each column gets one type, which is the default, or also each property inside "
+            "objects and arrays, or each cell its own." },
           { "--unindexed", CLI_LIST, "NAME,...", "Exclude these columns from indexes." },
-          { "--dry-run", CLI_SWITCH, NULL, "Show types and counts, and store nothing." },
+          { "--dry-run", CLI_SWITCH, NULL,
+            "Check the file, show types and counts, and store nothing." },
           { "--keep-last", CLI_SWITCH, NULL,
             "Accept rows with the same value in the --key column, and store the last of them." },
           { "--decimal", CLI_CHOICE, "point|comma", "The decimal mark." },
@@ -359,6 +543,11 @@ const struct cli_command cli_import_commands[] = {
           { "--separator", CLI_TEXT, "CHAR",
             "The character between columns, or the word tab. By default it is detected." },
           { "--header-line", CLI_NUMBER, "N", "The line that names the columns.", 1, INT32_MAX },
+          { "--no-header", CLI_SWITCH, NULL,
+            "The table has no header. Its columns are column1, column2 and so on." },
+          { "--columns", CLI_LIST, "NAME,...",
+            "The names of the columns of a table without a header. With --header-line, they "
+            "replace that line's." },
           { "--orient", CLI_CHOICE, "records|columns",
             "Whether a single JSON object is a row, or has a member for each column, as from "
             "pandas. By default it is detected." },
