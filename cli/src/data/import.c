@@ -56,7 +56,8 @@ static void progress_show(const struct qry_run *run)
         return;
     if (!im->is_folder)
         im->t.run.bytes = (uint64_t)ftello(im->source.reader.file);
-    snprintf(note, sizeof(note), "%" PRIu64 " entities", run->done);
+    snprintf(note, sizeof(note), "%" PRIu64 " %s", run->done,
+             run->done == 1 ? "entity" : "entities");
     cli_progress_update(&im->t.progress, (double)run->bytes, (double)run->total_bytes,
                         im->checking ? NULL : note);
 }
@@ -310,12 +311,12 @@ static CH_WAITS struct base_status store_all(struct importing *im)
     uint64_t stored = im->t.run.done;
 
     im->t.entities = stored - im->duplicates.count;
+    const char *are = stored == 1 ? "entity is" : "entities are";
+
     if (im->unsure)
-        return base_status_wrap(status,
-                                "%" PRIu64 " entities are stored, and perhaps %" PRIu64 " more",
-                                stored, im->unsure);
-    return stored ? base_status_wrap(status, "%" PRIu64 " entities are stored, but not the rest",
-                                     stored)
+        return base_status_wrap(status, "%" PRIu64 " %s stored, and perhaps %" PRIu64 " more",
+                                stored, are, im->unsure);
+    return stored ? base_status_wrap(status, "%" PRIu64 " %s stored, but not the rest", stored, are)
                   : base_status_wrap(status, "nothing is stored");
 }
 
