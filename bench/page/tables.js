@@ -129,7 +129,8 @@ function limits({ growth, shards, tls, vectors, tenants, moves, steady }) {
   const secured = operation => number(tls.median(`Strata tls: ${operation}, 64 outstanding`, 'rate') / tls.median(`Strata plain: ${operation}, 64 outstanding`, 'rate'));
   const walk = name => ['many', 'one'].map(side => seconds(tenants.last(name, side))).join(' instead of ');
   const slowest = name => ms(moves.median(name, 'ms')), [three, six] = ['three', 'six'].map(machines => growth.last('growth', machines));
-  const [lastPolls] = steady.rounds.findLast(({ name }) => name.startsWith('Strata: poll after')).name.match(/\d+$/);
+  const [tasks] = steady.rounds.findLast(({ name }) => name.startsWith('Strata: poll after')).name.match(/\d+$/);
+  const polled = steady.values(`Strata: poll after ${tasks}`, 'rows read');
   return table(['Limit', 'Figures'], [
     ['One database does not grow in proportion to its machines, for [these reasons](../internals/scale.md#what-bounds-one-database).',
       `With a quarter of a core each, three machines serve ${number(three)} lookups and updates a second. Three minutes after three more have joined, six serve ${number(six)}.`],
@@ -137,8 +138,8 @@ function limits({ growth, shards, tls, vectors, tenants, moves, steady }) {
       `With three shards and 64 calls in flight, a query costs ${sharded('query, 64', 'cpu')} of CPU time, and an upsert ${sharded('upsert, 64', 'cpu')}.`],
     ['A transaction over two shards needs a two-phase commit.', `A lone transfer takes ${sharded('accounts-transfer, 1', 'p50')}.`],
     ['The first query over many newly deleted entities reads their tombstones. Later queries skip them, unless none comes for over four minutes.',
-      `The first poll after ${Number(lastPolls).toLocaleString('en-US')} finished tasks takes ${time(steady.values(`Strata: poll after ${lastPolls}`, 'p99, us')[0])}.`],
-    ['A TTL policy deletes entities no faster than saturating clients insert them.',
+      `After ${Number(tasks).toLocaleString('en-US')} finished tasks, the first hundred polls of a queue read ${number(polled[0])} rows each from the tabletservers, and later ones ${number(polled.at(-1))}.`],
+    ['A TTL policy falls behind clients that saturate the cluster with inserts.',
       `It deletes ${number(steady.last('Strata: sessions', 'deletions/s'))} a second beside ${number(steady.last('Strata: sessions', 'inserts/s'))} inserts.`],
     ['`find_nearest` reads every vector that its filters select.', `It takes ${ms(vectors.median('Strata: nearest', 'ms'))} for 20,000 vectors of 768 dimensions.`],
     ['Each namespace has its own statistics. Other work on a whole database hardly depends on the number of namespaces.',
