@@ -5,8 +5,8 @@
  *
  *     /CELL/degraded_machines/MACHINE  ->  "network CAUSE" or "disk CAUSE"
  *
- * A degraded machine leads no Raft group and gets no new tasks. If its network is the cause, it
- * also loses its locks, and its tasks move unless they have data or a client endpoint. */
+ * A degraded machine leads no Raft group and gets no new tasks. Its tasks move unless they have
+ * data or a client endpoint. If its network is the cause, it also loses its locks. */
 #ifndef CLU_DEGRADED_H
 #define CLU_DEGRADED_H
 

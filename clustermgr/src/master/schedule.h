@@ -62,7 +62,7 @@ struct clu_view_task {
     const char *reason;   /* of the last decision; a CLU_WAIT is decided only when it changes */
     bool for_later;       /* waits without harm (cell.proto), so the others do not wait for it */
     bool surplus;         /* its machine has become too small for so many tasks of the job */
-    bool evicted;         /* it is to leave its machine, whose network is degraded */
+    bool evicted;         /* it is to leave its machine, which is degraded */
 };
 struct clu_view {
     const struct clu_view_machine *machines;

@@ -81,12 +81,14 @@ static bool overflows(const struct clu_view *view, const CLU_PB(JobSpec) * spec)
     return spec->tasks > room && (spec->tasks > spec->autoscale->min || machines >= FIRST_MACHINES);
 }
 
-/* A task with a client endpoint stays, because it may still reach the leaders. */
+/* A task with a client endpoint stays, because it may still reach the leaders. The others also
+ * leave a faulty disk: one that ended there could not start again, and it may be its job's only
+ * task. */
 static bool is_evicted(const struct clu_task *task)
 {
     const CLU_PB(JobSpec) *spec = task->job->spec;
 
-    return task->machine && task->machine->up && task->machine->degraded == CLU_FAULT_NETWORK &&
+    return task->machine && task->machine->up && task->machine->degraded != CLU_FAULT_NONE &&
            !spec->pinned && !spec->every && spec->front.len == 0;
 }
 

@@ -76,6 +76,27 @@ static CH_WAITS void stays(size_t degraded, int64_t seconds)
     }
 }
 
+/* If the only tabletmaster ended there, a disk that hangs would keep it from starting again. */
+static CH_WAITS void has_no_tabletmaster(size_t machine)
+{
+    const struct ch_method *methods = strata__clustermgr__v1__cell__service.methods;
+    Strata__Clustermgr__V1__ListTasksRequest request =
+        STRATA__CLUSTERMGR__V1__LIST_TASKS_REQUEST__INIT;
+    struct ch_leader *leader = ch_leader_new(cell_env(), cell_masters(0), NULL);
+    Strata__Clustermgr__V1__ListTasksReply *reply;
+
+    request.job = ch_data_str("tabletmaster");
+    struct base_status status =
+        ch_leader_call(leader, &methods[STRATA__CLUSTERMGR__V1__CELL__LIST_TASKS], &request, NULL,
+                       &cell.arena, (void **)&reply);
+
+    MUST(!base_failed(status), "%s", base_status_text(&status));
+    MUST(reply->n_tasks == 1 && reply->tasks[0]->machine.len > 0, "no tabletmaster is placed");
+    MUST(!base_bytes_eq_str(ch_bytes_of(reply->tasks[0]->machine), cell.machines[machine].name),
+         "the tabletmaster stays on the degraded machine");
+    ch_leader_free(leader);
+}
+
 static void served_since(ch_time began, enum partial_kind kind)
 {
     const char *fault = cell_partial_names[kind];
@@ -142,6 +163,7 @@ static void one_fault(void *arg)
     MUST(strstr(verdict.fault, causes[kind]), "%s, but the cause is: %s", cell_partial_names[kind],
          verdict.fault);
     stays(verdict.degraded, FAULT_S - SERVES_S);
+    has_no_tabletmaster(verdict.degraded);
     served_since(began, kind);
     if (kind != PARTIAL_LOSS && !one_link)
         MUST(cell_endpoints_ready(0) == CELL_MACHINES && cell_endpoints_ready(1) == CELL_MACHINES,
