@@ -310,7 +310,7 @@ static CH_WAITS int load_run(struct cli *cli, const struct cli_args *args)
 static CH_WAITS int list_run(struct cli *cli, const struct cli_args *args)
 {
     struct cli_db db;
-    int failed = index_open(&db, cli, args);
+    int failed = cli_db_open(&db, cli, args);
 
     return failed ? failed : cli_db_close(&db, list(&db, false));
 }
@@ -318,7 +318,7 @@ static CH_WAITS int list_run(struct cli *cli, const struct cli_args *args)
 static CH_WAITS int yaml_run(struct cli *cli, const struct cli_args *args)
 {
     struct cli_db db;
-    int failed = index_open(&db, cli, args);
+    int failed = cli_db_open(&db, cli, args);
 
     return failed ? failed : cli_db_close(&db, list(&db, true));
 }
