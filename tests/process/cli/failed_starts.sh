@@ -26,7 +26,7 @@ refuses "strata: the init of machine m1 failed: exit 3: clusterinit is broken (l
 anew clusterinit
 
 rm "$dir/bin/clustermaster"
-refuses "strata: the clustermaster of machine m1 failed: start $dir/bin/clustermaster" emulator bigtable --host-port 127.0.0.1:0
+refuses "strata: the clustermaster of machine m1 failed: start the binary: $dir/bin/clustermaster" emulator bigtable --host-port 127.0.0.1:0
 restore clustermaster
 
 rm "$dir/bin/txserver"
