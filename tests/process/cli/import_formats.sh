@@ -112,7 +112,7 @@ line 2: column o.p: "x": it is not of the type integer|bad.json|{"o":{"p":1}}\n{
 --no-header reads a file without|bad.csv|1,1\n2,3|--kind B
 line 2: it has 2 cells, but the first row has 1|bad.csv|Stock\n1,2|--kind B --no-header
 --columns has 2 names, but the row has 3 cells|bad.csv|1,2,3|--kind B --columns a,b
-Illegal string|bad.csv|a\n1|--kind B --database a/b
+Illegal string|bad.csv|a\n1|--kind B --database a/b/c
 an Excel spreadsheet (xlsx)|b.xlsx|PK\x03\x04....xl/workbook.xml|
 an OpenDocument spreadsheet|b.ods|PK\x03\x04....mimetypeapplication/vnd.oasis.opendocument.spreadsheet|--kind B
 an Excel spreadsheet (xls)|b.csv|\xd0\xcf\x11\xe0|--kind B
