@@ -93,14 +93,16 @@ class Cluster {
     this.strata('setting', 'set', 'balance', 'false');
   }
 
+  makeHosts() {
+    const names = withHosts(`if hosts_make ${this.machines}; then echo "$space $net"; else hosts_remove; fi`).trim();
+    if (!names) throw new Error('three secured machines need network namespaces, which are not permitted here');
+    [this.namespace, this.network] = names.split(' ');
+    // Release 1.3.0 cannot join from a host that may bind any address.
+    withHosts(`space=${this.namespace}; on 2 sh -c 'echo 0 | tee /proc/sys/net/ipv?/ip_nonlocal_bind'`);
+  }
+
   async startHosts(ports = FREE_PORTS) {
-    if (this.machines > 1) {
-      const names = withHosts(`if hosts_make ${this.machines}; then echo "$space $net"; else hosts_remove; fi`).trim();
-      if (!names) throw new Error('three secured machines need network namespaces, which are not permitted here');
-      [this.namespace, this.network] = names.split(' ');
-      // Release 1.3.0 cannot join from a host that may bind any address.
-      withHosts(`space=${this.namespace}; on 2 sh -c 'echo 0 | tee /proc/sys/net/ipv?/ip_nonlocal_bind'`);
-    }
+    if (this.machines > 1) this.makeHosts();
     this.strata('cell', 'init', ...this.machineFlags(1), ...ports);
     for (const host of this.hosts.slice(1)) this.on(host, ...this.joinArguments(host, this.strata('machine', 'token')));
     if (this.machines > 1) await retry(() => this.checkReplicated());

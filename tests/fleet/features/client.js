@@ -1,4 +1,4 @@
-// client.js: a user of a secured cluster's first host. Nothing here blocks, because the test also serves a bucket.
+// client.js: a user of a secured cluster's host. Nothing here blocks, because the test also serves a bucket.
 'use strict';
 const assert = require('assert');
 const fs = require('fs');
@@ -10,14 +10,17 @@ const { Channel, field } = require('../../../bench/failover/grpc');
 const PROJECT = 'shop', INSTANCE = `projects/${PROJECT}/instances/main`, DATASTORE_PORT = 8081, BIGTABLE_PORT = 8086;
 process.env.DATASTORE_PROJECT_ID = PROJECT;
 
+const database = id => `projects/${PROJECT}/databases/${id}`;
+const key = (databaseId, kind, name) => ({ partitionId: { projectId: PROJECT, databaseId }, path: [{ kind, name }] });
+
 class Client {
-  constructor(cluster) {
-    Object.assign(this, { cluster, host: `${cluster.network}.1`, ca: fs.readFileSync(cluster.ca), token: cluster.token(PROJECT) });
+  constructor(cluster, number = 1) {
+    Object.assign(this, { cluster, number, host: `${cluster.network}.${number}`, ca: fs.readFileSync(cluster.ca), token: cluster.token(PROJECT) });
     this.bigtable = new Channel({ address: `${this.host}:${BIGTABLE_PORT}`, ca: this.ca, token: this.token, deadlineMs: 60000 });
   }
 
   strata(...args) {
-    return execute(...this.cluster.command(1, args)).then(({ stdout }) => stdout, error => assert.fail(error.message + error.stdout));
+    return execute(...this.cluster.command(this.number, args)).then(({ stdout }) => stdout, error => assert.fail(error.message + error.stdout));
   }
 
   async json(...args) {
@@ -78,4 +81,4 @@ class Client {
   }
 }
 
-module.exports = { Client, INSTANCE, PROJECT };
+module.exports = { Client, INSTANCE, PROJECT, database, key };

@@ -1,18 +1,22 @@
-// Backups and recovery know every feature in features.js. A secured cluster of three hosts uses them all, and is restored into a second
+// Backups and recovery know every feature in this directory. A secured cluster of three hosts uses them all, and is restored into a second
 // cluster. Its first machine is then degraded, and is the only one to survive.   node main.js STRATA
+// A feature's `use` leaves something in a cluster, and its `verify` finds that after the restore or the recovery.
 'use strict';
 const { spawnSync } = require('child_process');
 const path = require('path');
 const { Cluster } = require('../../../bench/calls/cluster');
 const { FaultyCluster } = require('../../../bench/failover/cluster');
 const { assert, check, script, sleep, until } = require('../../clients/check');
+const { BIGTABLE } = require('./bigtable');
 const { Client, PROJECT } = require('./client');
-const { IN_BACKUPS, ONLY_IN_CLUSTER } = require('./features');
+const { DATASTORE } = require('./datastore');
+const { ONLY_IN_CLUSTER } = require('./only_in_cluster');
 
 if (spawnSync('unshare', ['--net', 'true']).status !== 0) {
   console.log('network namespaces are not permitted here');
   process.exit(77);
 }
+const IN_BACKUPS = [...DATASTORE, ...BIGTABLE];
 const DOUBT_MS = 13000; // Recovery promises nothing for the last seconds before a failure.
 const programs = path.dirname(path.resolve(process.argv[2]));
 const cluster = new FaultyCluster(programs), spare = new Cluster({ programs, secured: true, machines: 1 });

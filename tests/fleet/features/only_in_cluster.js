@@ -1,0 +1,107 @@
+// only_in_cluster.js: the features that no backup has. They are used after the backup, which is in the directory "vault".
+'use strict';
+const { assert, range, until } = require('../../clients/check');
+const serveS3 = require('../../clients/s3');
+const { INSTANCE, database, key } = require('./client');
+const { ORDERS, orderIds } = require('./datastore');
+
+const operations = async client => (await client.json('operations', 'list')).operations;
+
+const ONLY_IN_CLUSTER = [{
+  name: 'the settings of automatic scaling',
+  use: client => client.strata('shards', 'limit', '7'),
+  async verify(client) {
+    assert.match(await client.strata('scaling'), /^scaling is on/);
+    assert.match(await client.strata('names'), /settings\/shards .* 0 7\b/);
+  },
+}, {
+  name: 'the kept copies of deleted tables',
+  async use(client) {
+    for (const value of ['first', 'second']) {
+      await client.createTable('gone', { row: value });
+      await client.rest('DELETE', `/v2/${INSTANCE}/tables/gone`);
+    }
+    await client.createTable('gone', { row: 'discarded' });
+    await client.strata('table', 'discard', 'gone', '--yes');
+  },
+  async verify(client) {
+    assert.strictEqual((await client.strata('table', 'deleted')).match(/tables\/gone /g).length, 2);
+    for (const value of ['second', 'first']) {
+      await client.strata('table', 'undelete', 'gone', '--as', `${value}_copy`);
+      assert.deepStrictEqual(await client.sql(`SELECT CAST(f['q'] AS STRING) AS value FROM ${value}_copy`), [{ value }]);
+    }
+  },
+}, {
+  name: 'the setting for queries without their index',
+  use: client => client.strata('setting', 'set', 'unindexed-queries', 'true'),
+  async verify(client) {
+    assert.deepStrictEqual(await orderIds(client, 'SELECT * FROM Sale ORDER BY customer DESC, total LIMIT 2'), [10, 20]);
+  },
+}, {
+  name: 'a cancelled restore, with its record and its audit records',
+  restore: ['backup', 'restore', 'vault', '--database', database('orders'), '--as', database('half')],
+  async use(client) {
+    const ended = client.strata(...this.restore, '--rate', '1').catch(error => error);
+    this.id = (await until(async () => (await operations(client)).find(({ id, done }) => id.startsWith('restore-') && done))).id;
+    await client.strata('operations', 'cancel', this.id);
+    assert.match((await ended).message, /was cancelled/);
+    await until('the writes are audited', () => this.isAudited(client));
+  },
+  async isAudited(client) {
+    return (await client.strata('audit', '--resource', database('half'))).includes(`operation=${this.id}`);
+  },
+  async verify(client) {
+    assert(await this.isAudited(client));
+    assert.match(await client.strata('operations', 'show', this.id), /state +cancelled[^]*--resume/);
+    const put = () => client.strata('put', 'Sale/new', '{}', '--database', 'half');
+    await assert.rejects(put(), /restore/);
+    await client.strata(...this.restore, '--resume');
+    await put();
+    assert.strictEqual(await client.count('half', 'Sale'), ORDERS + 1);
+  },
+}, {
+  name: "a running export with an array's meaning",
+  properties: { vector: { meaning: 31, arrayValue: { values: [{ doubleValue: 0.5 }] } } },
+  async use(client) {
+    const host = `${client.cluster.network}.254`, s3 = await serveS3('bucket', 'secret', { busy: false, host });
+    Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_ENDPOINT_URL: `http://${host}:${s3.port}` });
+    await client.strata('export-bucket', 's3://bucket/exports');
+    await client.datastore('commit', 'vectors', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: key('vectors', 'Point', 'p'), properties: this.properties } }] });
+    let waits = false;
+    const held = new Promise(resolve => { this.release = resolve; });
+    s3.beforePut = name => (waits ||= name.endsWith('output-0')) && held;
+    this.operation = await client.rest('POST', `/v1/${database('vectors')}:exportDocuments`, { outputUriPrefix: 'gs://b/night' });
+    await until('the export waits for the bucket', () => waits);
+  },
+  async verify(client) {
+    const watch = ({ name }) => client.strata('operations', 'watch', name.split('/').at(-1));
+    this.release();
+    await watch(this.operation);
+    await client.strata('database', 'create', 'imported');
+    await watch(await client.rest('POST', `/v1/${database('imported')}:importDocuments`, { inputUriPrefix: 'gs://b/night' }));
+    const { found } = await client.datastore('lookup', 'imported', { keys: [key('imported', 'Point', 'p')] });
+    assert.deepStrictEqual(found[0].entity.properties, this.properties);
+  },
+}, {
+  name: 'a bulk delete that a transaction blocks halfway',
+  async use(client) {
+    await client.strata('import', client.file('names.csv', `__key__\n${range(ORDERS).map(i => `n${i}\n`).join('')}`), '--kind', 'Old', '--database', 'blocked');
+    await client.rest('PATCH', `/v1/${database('blocked')}?updateMask=concurrencyMode`, { concurrencyMode: 'PESSIMISTIC' });
+    const read = readOptions => client.datastore('lookup', 'blocked', { keys: [key('blocked', 'Old', 'n99')], readOptions });
+    const { transaction } = await read({ newTransaction: {} });
+    this.timer = setInterval(() => read({ transaction }).catch(() => clearInterval(this.timer)), 500).unref();
+    this.id = (await client.rest('POST', `/v1/${database('blocked')}:bulkDeleteDocuments`, { collectionIds: ['Old'] })).name.split('/').at(-1);
+    await client.strata('put', 'Old/young', '{}', '--database', 'blocked');
+    await until('it has deleted some', async () => await client.count('blocked', 'Old') < ORDERS);
+  },
+  async verify(client) {
+    clearInterval(this.timer);
+    // It succeeds only if the transaction had lost its lock before the recovery.
+    await client.strata('operations', 'watch', this.id).then(
+      async () => assert.strictEqual(await client.count('blocked', 'Old'), 1),
+      async () => assert.match(await client.strata('operations', 'show', this.id), /state +failed[^]*has recovered the cluster/));
+    await client.strata('get', 'Old/young', '--database', 'blocked');
+  },
+}];
+
+module.exports = { ONLY_IN_CLUSTER };
