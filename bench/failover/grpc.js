@@ -50,4 +50,4 @@ class Channel {
   }
 }
 
-module.exports = { Channel, field };
+module.exports = { Channel, field, varint };

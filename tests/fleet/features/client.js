@@ -5,7 +5,7 @@ const fs = require('fs');
 const https = require('https');
 const { json } = require('stream/consumers');
 const { execute } = require('../../../bench/calls/host');
-const { Channel, field } = require('../../../bench/failover/grpc');
+const { Channel, field, varint } = require('../../../bench/failover/grpc');
 
 const PROJECT = 'shop', INSTANCE = `projects/${PROJECT}/instances/main`, DATASTORE_PORT = 8081, BIGTABLE_PORT = 8086;
 process.env.DATASTORE_PROJECT_ID = PROJECT;
@@ -56,6 +56,30 @@ class Client {
     return this.rest('POST', `/v1/projects/${PROJECT}:${method}`, { databaseId, ...body });
   }
 
+  // Returns the entities of all batches.
+  async query(databaseId, queryString, options) {
+    const first = await this.datastore('runQuery', databaseId, { gqlQuery: { queryString, allowLiterals: true }, ...options }), results = [];
+    for (let { batch } = first; ;) {
+      results.push(...batch.entityResults ?? []);
+      if (batch.moreResults !== 'NOT_FINISHED') return results.map(({ entity }) => entity);
+      ({ batch } = await this.datastore('runQuery', databaseId, { query: { ...first.query, startCursor: batch.endCursor }, ...options }));
+    }
+  }
+
+  watch(operation) {
+    return this.strata('operations', 'watch', operation.name.split('/').at(-1));
+  }
+
+  // Joins one admin page of all running tasks of a job.
+  async pages(job, ...page) {
+    const tasks = (await this.strata('ps', job)).match(/^\w+\/\d+(?=.* running )/gm);
+    return (await Promise.all(tasks.map(task => this.strata('page', task, ...page)))).join('');
+  }
+
+  async metric(job, name) {
+    return [...(await this.pages(job, 'metrics')).matchAll(new RegExp(`^${name}(?:{.*})? (\\S+)`, 'gm'))].reduce((sum, [, value]) => sum + Number(value), 0);
+  }
+
   async isReady() {
     const ask = port => this.request(port, 'GET', '/readyz').then(response => response.resume().statusCode === 200, () => false);
     return await ask(DATASTORE_PORT) && ask(BIGTABLE_PORT);
@@ -67,9 +91,9 @@ class Client {
     await this.write(tableId, rows);
   }
 
-  async write(tableId, rows) {
+  async write(tableId, rows, { family = 'f', column = 'q', micros = 0 } = {}) {
     for (const [key, value] of Object.entries(rows)) {
-      const setCell = field(1, field(1, 'f'), field(2, 'q'), field(4, value));
+      const setCell = field(1, field(1, family), field(2, column), [3 << 3, ...varint(micros)], field(4, value));
       await this.bigtable.call('google.bigtable.v2.Bigtable/MutateRow', field(1, `${INSTANCE}/tables/${tableId}`), field(2, key), field(3, setCell));
     }
   }

@@ -1,14 +1,15 @@
 // datastore.js: Datastore's features, as far as a backup has them.
 'use strict';
 const { assert, parallel, range, until } = require('../../clients/check');
-const { database, key } = require('./client');
+const { PROJECT, database, key } = require('./client');
+const { Documents } = require('./documents');
 
-const ORDERS = 200, TRANSFERS = 60;
+const ORDERS = 200, TRANSFERS = 60, TENANTS = 300;
+const documents = new Documents('documents');
 
-async function orderIds(client, queryString) {
-  const { batch } = await client.datastore('runQuery', 'orders', { gqlQuery: { queryString, allowLiterals: true } });
-  return batch.entityResults.map(({ entity }) => Number(entity.key.path[0].id));
-}
+const orderIds = async (client, query) => (await client.query('orders', query)).map(entity => Number(entity.key.path[0].id));
+const upsert = (client, databaseId, entities) =>
+  client.datastore('commit', databaseId, { mode: 'NON_TRANSACTIONAL', mutations: entities.map(entity => ({ upsert: entity })) });
 
 async function transfer(client) {
   const keys = ['alice', 'zoe'].map(name => key('bank', 'Account', name));
@@ -21,6 +22,14 @@ async function transfer(client) {
 }
 
 const DATASTORE = [{
+  name: 'often rewritten entities with point-in-time recovery',
+  use: client => documents.create(client, 20),
+  async verify(client) {
+    await documents.verify(client);
+    await documents.verifyInnerKeys(client);
+    assert.match(await client.strata('backup', 'history', '--database', `${PROJECT}/documents`), /for 7d/);
+  },
+}, {
   name: 'imports of the files of R and pandas',
   async use(client) {
     const lines = range(ORDERS).map(i => `${i + 1},"c${i % 10}",${i ? i : 'NA'}\n`);
@@ -99,6 +108,91 @@ const DATASTORE = [{
     await assert.rejects(client.strata('backup', 'clone', '--database', database('bank'), '--at', '0s', '--as', database('clone'), '--replace', '--yes'), /protect/);
     assert.deepStrictEqual([await client.count('clone', 'Sale'), await client.count('clone', 'Frame')], [ORDERS, 0]);
   },
+}, {
+  name: "imports of other databases' JSON, and of a table without a header",
+  async use(client) {
+    const load = (name, text, ...flags) => client.strata('import', client.file(name, text), '--kind', 'Moved', '--database', 'orders', ...flags);
+    const schema = client.file('schema.json', '[{"name":"id","type":"STRING"},{"name":"v","type":"INT64","mode":"REPEATED"}]');
+    await load('mongo.json', '{"_id":"m","v":{"$date":"2024-03-04T05:06:07Z"}}', '--from', 'mongodb', '--key', '_id');
+    await load('dynamo.json', '{"Item":{"who":{"S":"ada"},"id":{"N":"7"},"v":{"B":"AQI="}}}', '--from', 'dynamodb', '--parent', 'Customer:who', '--key', 'id');
+    await load('bigquery.json', '{"id":"b","v":["1","4"]}', '--schema', schema, '--key', 'id');
+    await load('bare.csv', 'c,2.5\n', '--columns', 'id,v', '--key', 'id');
+    await load('nested.json', '{"id":"n","v":{"price":3}}', '--types', 'v.price:double', '--unindexed', 'v.price', '--key', 'id');
+  },
+  async verify(client) {
+    const found = (await client.query('orders', 'SELECT * FROM Moved')).map(entity => [entity.key.path.map(({ name, id }) => name ?? id).join('/'), entity.properties.v]);
+    assert.deepStrictEqual(Object.fromEntries(found), {
+      m: { timestampValue: '2024-03-04T05:06:07Z' },
+      'ada/7': { blobValue: 'AQI=' },
+      b: { arrayValue: { values: [{ integerValue: '1' }, { integerValue: '4' }] } },
+      c: { doubleValue: 2.5 },
+      n: { entityValue: { properties: { price: { doubleValue: 3, excludeFromIndexes: true } } } },
+    });
+  },
+}, {
+  name: 'many namespaces with an index for equalities, a TTL policy and statistics',
+  session: (tenant, id, expires) => ({
+    key: { partitionId: { databaseId: 'tenants', namespaceId: `t${tenant}` }, path: [{ kind: 'Session', id }] },
+    properties: { plan: { integerValue: 1 }, seats: { integerValue: tenant }, expires: { timestampValue: `${expires}-01-01T00:00:00Z` } },
+  }),
+  async use(client) {
+    await upsert(client, 'tenants', range(TENANTS).map(tenant => this.session(tenant, 1, 2999)));
+    await client.strata('index', 'load', client.file('tenants.yaml', 'indexes:\n- kind: Session\n  properties:\n  - name: seats\n  - name: plan\n'), '--database', 'tenants');
+    await client.rest('PATCH', `/v1/${database('tenants')}/collectionGroups/Session/fields/expires?updateMask=ttlConfig`, { ttlConfig: {} });
+    await this.verify(client);
+  },
+  async verify(client) {
+    const inTenant = query => client.query('tenants', query, { partitionId: { databaseId: 'tenants', namespaceId: 't99' } });
+    const exported = async () => Number((await client.strata('export', 'tenants.jsonl', '--kinds', 'Session', '--database', 'tenants')).match(/(\d+) entities/)[1]);
+    await upsert(client, 'tenants', range(TENANTS).map(tenant => this.session(tenant, 2, 2001)));
+    await client.strata('setting', 'set', 'ttl-every', '1s');
+    await until('only the expired sessions are deleted', async () => await exported() === TENANTS);
+    await client.strata('setting', 'set', 'statistics-every', '2s');
+    await until('the statistics are right', async () => (await inTenant("SELECT * FROM __Stat_Ns_Kind__ WHERE kind_name = 'Session' AND `count` = 1")).length);
+    for (const setting of ['ttl-every', 'statistics-every']) await client.strata('setting', 'delete', setting);
+    assert.strictEqual((await client.query('tenants', 'SELECT __key__ FROM __namespace__')).filter(entity => entity.key.path[0].name).length, TENANTS);
+    const equalities = 'SELECT * FROM Session WHERE plan = 1 AND seats = 99';
+    assert.strictEqual((await inTenant(equalities)).length, 1);
+    assert.match(await client.strata('gql', equalities, '--explain', '--database', 'tenants', '--namespace', 't99'), /seats ASC, plan ASC/);
+  },
+}, {
+  name: 'a replaced and a deleted database, whose rows wait for their drop',
+  async use(client) {
+    for (const id of ['replaced', 'deleted']) await client.strata('put', 'Wide/1', JSON.stringify({ x: range(5000) }), '--database', id);
+    await client.strata('backup', 'clone', '--database', 'orders', '--at', '0s', '--as', 'replaced', '--replace', '--yes');
+    await client.strata('database', 'delete', 'deleted', '--yes');
+  },
+  async verify(client) {
+    await client.strata('database', 'create', 'deleted');
+    for (const id of ['replaced', 'deleted']) assert.strictEqual(await client.count(id, 'Wide WHERE x = 7'), 0);
+    assert.strictEqual(await client.count('replaced', 'Sale'), ORDERS);
+  },
+}, {
+  name: 'a clone of the API, which has read history files',
+  async use(client) {
+    await documents.untilInHistoryFiles(client);
+    const pitrSnapshot = { database: database('documents'), snapshotTime: documents.snapshots[0].readTime };
+    await client.watch(await client.rest('POST', `/v1/projects/${PROJECT}/databases:clone`, { databaseId: 'earlier', pitrSnapshot }));
+  },
+  async verify(client) {
+    const [{ rows }] = documents.snapshots;
+    await documents.verify(client, { rows }, 'earlier');
+    await documents.verifyInnerKeys(client, { rows }, 'earlier');
+  },
+}, {
+  name: 'reads at followers, which go on during the backup',
+  async use(client) {
+    await client.pages('txserver', 'faultz', 'txlayer_busy_with_reads=fail');
+    await until('a follower has served a read', async () => {
+      await this.verify(client);
+      return client.metric('txserver', 'strata_txlayer_follower_reads_total');
+    });
+  },
+  async verify(client) {
+    const properties = { at: { integerValue: `${Date.now()}` } };
+    await upsert(client, 'orders', [{ key: key('orders', 'Latest', 'one'), properties }]);
+    assert.deepStrictEqual((await client.query('orders', 'SELECT * FROM Latest')).map(entity => entity.properties), [properties]);
+  },
 }];
 
-module.exports = { DATASTORE, ORDERS, orderIds };
+module.exports = { DATASTORE, ORDERS, documents, orderIds };

@@ -18,6 +18,7 @@ if (spawnSync('unshare', ['--net', 'true']).status !== 0) {
 }
 const IN_BACKUPS = [...DATASTORE, ...BIGTABLE];
 const DOUBT_MS = 13000; // Recovery promises nothing for the last seconds before a failure.
+process.env.STRATA_FAULTS = 'txlayer_busy_with_reads=off'; // It allows fault injection.
 const programs = path.dirname(path.resolve(process.argv[2]));
 const cluster = new FaultyCluster(programs), spare = new Cluster({ programs, secured: true, machines: 1 });
 
@@ -39,6 +40,10 @@ async function use(client, features) {
 
 async function verify(stage, client, features) {
   for (const feature of features) await check(`${stage}: ${feature.name}`, () => feature.verify(client));
+  await check(`${stage}: the project and the jobs are listed`, async () => {
+    assert.match(await client.strata('project', 'list'), new RegExp(`^${PROJECT} `, 'm'));
+    assert.strictEqual((await client.json('job', 'show', 'txserver')).spec.name, 'txserver');
+  });
   await check(`${stage}: all rows and indexes`, async () => assert.match(await client.strata('check'), /nothing is wrong/));
 }
 
@@ -78,7 +83,7 @@ async function main() {
     for (const verb of ['create', 'verify']) await client.strata('backup', verb, 'vault');
   });
   await check('strata copy brings the restored cluster up to date', async () => {
-    for (const [api, ...part] of [['datastore', '--database', 'half'], ['bigtable', '--instance', 'main']]) {
+    for (const [api, ...part] of [['datastore', '--database', 'half'], ['datastore', '--database', 'tenants'], ['bigtable', '--instance', 'main']]) {
       const copy = flag => restored.strata('copy', api, ...part, '--project', PROJECT, ...client.copyFlags('from', api), ...restored.copyFlags('to', api), flag);
       await copy('--overwrite');
       await copy('--verify');

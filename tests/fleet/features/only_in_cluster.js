@@ -3,11 +3,36 @@
 const { assert, range, until } = require('../../clients/check');
 const serveS3 = require('../../clients/s3');
 const { INSTANCE, database, key } = require('./client');
-const { ORDERS, orderIds } = require('./datastore');
+const { ORDERS, documents, orderIds } = require('./datastore');
 
 const operations = async client => (await client.json('operations', 'list')).operations;
 
+// A transaction holds the entity's lock until the returned function is called.
+async function block(client, databaseId, lockedKey) {
+  await client.rest('PATCH', `/v1/${database(databaseId)}?updateMask=concurrencyMode`, { concurrencyMode: 'PESSIMISTIC' });
+  const read = readOptions => client.datastore('lookup', databaseId, { keys: [lockedKey], readOptions });
+  const { transaction } = await read({ newTransaction: {} }), unblock = () => clearInterval(timer);
+  const timer = setInterval(() => read({ transaction }).catch(unblock), 500).unref();
+  return unblock;
+}
+
 const ONLY_IN_CLUSTER = [{
+  name: 'past states in history files',
+  use: client => documents.verifyAllTimes(client),
+  verify: client => documents.verifyAllTimes(client),
+}, {
+  name: 'entities in an added shard',
+  async use(client) {
+    await client.strata('shards', 'add', '1');
+    await until('it has three voters', async () => /^shard-4 .*\(voter.*\(voter/m.test(await client.strata('shards')));
+    await client.strata('entity-groups', 'move', 'Document/150', '-', '4', '--database', 'earlier');
+    await client.strata('put', 'Note/1', '{}', '--database', 'earlier');
+  },
+  async verify(client) {
+    await client.strata('put', 'Note/2', '{}', '--database', 'earlier');
+    assert.strictEqual(await client.count('earlier', 'Note'), 2);
+  },
+}, {
   name: 'the settings of automatic scaling',
   use: client => client.strata('shards', 'limit', '7'),
   async verify(client) {
@@ -60,6 +85,28 @@ const ONLY_IN_CLUSTER = [{
     assert.strictEqual(await client.count('half', 'Sale'), ORDERS + 1);
   },
 }, {
+  name: 'a table whose restore is unfinished',
+  table: `${INSTANCE}/tables/half`,
+  restore(client, ...flags) {
+    return client.strata('backup', 'restore', 'vault', '--table', `${INSTANCE}/tables/shapes`, '--as', this.table, ...flags);
+  },
+  async state(client) {
+    return Object.values((await client.rest('GET', `/v2/${this.table}?view=FULL`)).clusterStates)[0].replicationState;
+  },
+  async use(client) {
+    const ended = this.restore(client, '--rate', '1').catch(error => error);
+    await until('the table exists', () => this.state(client).catch(error => assert.strictEqual(error.status, 'NOT_FOUND')));
+    await client.strata('operations', 'cancel', (await operations(client)).find(({ id, state }) => id.startsWith('restore-') && state === 'RUNNING').id);
+    assert.match((await ended).message, /was cancelled/);
+  },
+  async verify(client) {
+    assert.strictEqual(await this.state(client), 'INITIALIZING');
+    await assert.rejects(client.strata('table', 'export', 'half', 'half.avro'), /restore/);
+    await this.restore(client, '--resume');
+    assert.strictEqual(await this.state(client), 'READY');
+    assert.deepStrictEqual(await client.sql('SELECT * FROM half'), await client.sql('SELECT * FROM shapes'));
+  },
+}, {
   name: "a running export with an array's meaning",
   properties: { vector: { meaning: 31, arrayValue: { values: [{ doubleValue: 0.5 }] } } },
   async use(client) {
@@ -69,16 +116,15 @@ const ONLY_IN_CLUSTER = [{
     await client.datastore('commit', 'vectors', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: key('vectors', 'Point', 'p'), properties: this.properties } }] });
     let waits = false;
     const held = new Promise(resolve => { this.release = resolve; });
-    s3.beforePut = name => (waits ||= name.endsWith('output-0')) && held;
+    s3.beforePut = name => (waits ||= name.endsWith('output-0')) && name.includes('night') && held;
     this.operation = await client.rest('POST', `/v1/${database('vectors')}:exportDocuments`, { outputUriPrefix: 'gs://b/night' });
     await until('the export waits for the bucket', () => waits);
   },
   async verify(client) {
-    const watch = ({ name }) => client.strata('operations', 'watch', name.split('/').at(-1));
     this.release();
-    await watch(this.operation);
+    await client.watch(this.operation);
     await client.strata('database', 'create', 'imported');
-    await watch(await client.rest('POST', `/v1/${database('imported')}:importDocuments`, { inputUriPrefix: 'gs://b/night' }));
+    await client.watch(await client.rest('POST', `/v1/${database('imported')}:importDocuments`, { inputUriPrefix: 'gs://b/night' }));
     const { found } = await client.datastore('lookup', 'imported', { keys: [key('imported', 'Point', 'p')] });
     assert.deepStrictEqual(found[0].entity.properties, this.properties);
   },
@@ -86,21 +132,36 @@ const ONLY_IN_CLUSTER = [{
   name: 'a bulk delete that a transaction blocks halfway',
   async use(client) {
     await client.strata('import', client.file('names.csv', `__key__\n${range(ORDERS).map(i => `n${i}\n`).join('')}`), '--kind', 'Old', '--database', 'blocked');
-    await client.rest('PATCH', `/v1/${database('blocked')}?updateMask=concurrencyMode`, { concurrencyMode: 'PESSIMISTIC' });
-    const read = readOptions => client.datastore('lookup', 'blocked', { keys: [key('blocked', 'Old', 'n99')], readOptions });
-    const { transaction } = await read({ newTransaction: {} });
-    this.timer = setInterval(() => read({ transaction }).catch(() => clearInterval(this.timer)), 500).unref();
+    this.unblock = await block(client, 'blocked', key('blocked', 'Old', 'n99'));
     this.id = (await client.rest('POST', `/v1/${database('blocked')}:bulkDeleteDocuments`, { collectionIds: ['Old'] })).name.split('/').at(-1);
     await client.strata('put', 'Old/young', '{}', '--database', 'blocked');
     await until('it has deleted some', async () => await client.count('blocked', 'Old') < ORDERS);
   },
   async verify(client) {
-    clearInterval(this.timer);
+    this.unblock();
     // It succeeds only if the transaction had lost its lock before the recovery.
     await client.strata('operations', 'watch', this.id).then(
       async () => assert.strictEqual(await client.count('blocked', 'Old'), 1),
       async () => assert.match(await client.strata('operations', 'show', this.id), /state +failed[^]*has recovered the cluster/));
     await client.strata('get', 'Old/young', '--database', 'blocked');
+  },
+}, {
+  name: 'an import that a transaction blocks',
+  begin: client => client.rest('POST', `/v1/${database('filling')}:importDocuments`, { inputUriPrefix: 'gs://b/sales' }),
+  async use(client) {
+    await client.watch(await client.rest('POST', `/v1/${database('orders')}:exportDocuments`, { outputUriPrefix: 'gs://b/sales', collectionIds: ['Sale'] }));
+    await client.strata('database', 'create', 'filling');
+    this.unblock = await block(client, 'filling', { path: [{ kind: 'Sale', id: ORDERS }] });
+    this.operation = await this.begin(client);
+    await until('it waits', async () => /import-\S+ is waiting for transactions/.test(await client.strata('operations')));
+  },
+  async verify(client) {
+    this.unblock();
+    await client.watch(this.operation).catch(async error => {
+      assert.match(error.message, /state +failed[^]*has recovered the cluster/);
+      await client.watch(await this.begin(client));
+    });
+    assert.strictEqual(await client.count('filling', 'Sale'), ORDERS);
   },
 }];
 
