@@ -77,7 +77,7 @@ bool blk__batch_at(struct base_bytes segment, uint64_t seq, size_t at, struct bl
     size_t body = base_get_le32(p + 24), left = segment.len - at - BLK_BATCH_HEAD;
     batch->body = base_bytes(p + BLK_BATCH_HEAD, body < left ? body : left);
     *next = (at + BLK_BATCH_HEAD + body + BLK_PAGE - 1) / BLK_PAGE * BLK_PAGE;
-    return true;
+    return batch->number < UINT64_MAX; /* which would have no successor */
 }
 
 bool blk__batch_find(struct base_bytes segment, uint64_t seq, uint64_t number, size_t at,

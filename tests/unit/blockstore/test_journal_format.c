@@ -245,3 +245,15 @@ Test(journal, former_life)
     cr_assert(seen.records == 0 && seen.damages == 0 && r.next_batch == 40);
     base_buf_free(&bytes);
 }
+
+/* The search for the batch after the greatest number would begin at 0, and find that batch again. */
+Test(journal, a_batch_with_the_greatest_number_ends_the_replay)
+{
+    struct blk__segment_head head;
+    size_t ends[BATCHES], begins[BATCHES];
+    struct base_buf bytes = segment(&head, ends, begins);
+    struct seen seen;
+    blk__batch_head_put(SEQ, UINT64_MAX, 0, 1, bytes.data + begins[BATCHES - 1]);
+    cr_assert_eq(replay(&head, &bytes, &seen, 0).next_batch, head.first_batch + BATCHES - 1);
+    base_buf_free(&bytes);
+}
