@@ -97,10 +97,12 @@ static bool driver_replaces(struct base_buf *input)
     return fuzz_driver.replaces && fuzz_driver.replaces(input);
 }
 
-void fuzz_damage(struct base_buf *buf)
+bool fuzz_damage(struct base_buf *buf)
 {
-    if (!driver_replaces(buf))
-        damage(buf);
+    if (driver_replaces(buf))
+        return true;
+    damage(buf);
+    return false;
 }
 
 /* ---- texts ---- */

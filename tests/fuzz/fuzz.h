@@ -18,8 +18,9 @@
 uint64_t fuzz_next(void);
 size_t fuzz_below(size_t limit); /* 0 if the limit is */
 
-/* Changes, cuts, doubles or adds some bytes. Now and then it leaves an empty buffer. */
-void fuzz_damage(struct base_buf *buf);
+/* Changes, cuts, doubles or adds some bytes. Now and then it leaves an empty buffer.
+ * True: libFuzzer has chosen the bytes instead, so their checksums may be right. */
+bool fuzz_damage(struct base_buf *buf);
 /* One of the samples, with parts of others and random pieces put in; some are repeated very often.
  * "#" in a repeated piece becomes a number, so that names differ. Both lists end with NULL. Now
  * and then the text is empty. */

@@ -132,9 +132,10 @@ static bool one_round(void)
     checksums_recompute();
     forged = fuzz_below(4);
     BASE_ASSERT(file_read(base_buf_bytes(&parts)) == batches);
-    fuzz_damage(fuzz_below(8) ? &file : &parts);
+    bool replaced = fuzz_damage(fuzz_below(8) ? &file : &parts);
     if (forged)
         checksums_recompute();
+    forged |= replaced;
     bool accepted = file_read(base_buf_bytes(&parts)) > 0;
     base_buf_free(&parts);
     base_buf_free(&file);

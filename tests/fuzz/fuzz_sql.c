@@ -114,6 +114,7 @@ static void put_call(struct base_buf *out)
 /* Each part is merged into a group twice and taken out once, and the group is shown. */
 static void run_view(struct bed *bed, struct base_bytes text)
 {
+    CH_FIBER_ENTRY(); /* as in bed.c, nothing waits here */
     Strata__Tablet__V1__MaterializedMeta meta = { .query = ch_data_of(text),
                                                   .input =
                                                       tab_sql_schema_of(bed->table, &bed->arena) };

@@ -15,13 +15,13 @@ static bool damage_field(struct bed *bed, ProtobufCBinaryData *field, struct bas
 {
     bool forged = fuzz_below(4);
     base_buf_put(bytes, field->data, field->len - (forged ? 4 : 0));
-    fuzz_damage(bytes);
+    bool replaced = fuzz_damage(bytes);
     if (forged)
         base_buf_put_le32(bytes, base_crc32c(0, bytes->data, bytes->len));
     bool changed = bytes->len && !base_bytes_eq(base_buf_bytes(bytes), ch_bytes_of(*field));
     *field = ch_data_of(base_buf_bytes(bytes));
     bed_execute(bed);
-    BASE_ASSERT(forged || !changed || bed->code == BASE_INVALID_ARGUMENT);
+    BASE_ASSERT(forged || replaced || !changed || bed->code == BASE_INVALID_ARGUMENT);
     return bed->code == BASE_OK;
 }
 
