@@ -84,6 +84,7 @@ static inline void shim_fail(const char *file, int line, const char *what, const
 #define cr_assert(cond, ...) shim_check(cond, #cond, ##__VA_ARGS__)
 #define cr_expect cr_assert
 #define cr_expect_eq cr_assert_eq
+#define cr_expect_lt cr_assert_lt
 #define cr_expect_gt cr_assert_gt
 #define cr_expect_not cr_assert_not
 #define cr_expect_null cr_assert_null

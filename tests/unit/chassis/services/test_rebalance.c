@@ -1,11 +1,11 @@
 /* A model of endpoints behind a load balancer. New endpoints must get their share within half a
  * minute, and clients must be left alone where reconnecting does not help. */
-#include <criterion/criterion.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "base/codec.h"
 #include "service/rebalance.h"
+#include "test.h"
 
 enum { ENDPOINTS_MAX = 64, CLIENTS_MAX = 1024, WINDOW_S = CH__REBALANCE_WINDOW_S };
 enum policy { LEAST_CONNECTIONS, ROUND_ROBIN, DIRECT };
