@@ -22,6 +22,7 @@ struct tablet_double {
     struct ch_env *world;
     struct ch_gate gate;
     struct tablet_double_faults faults;
+    bool drops_late;
     struct tablet_double_counts counts;
     struct store_tables tables;
     struct versions versions;
@@ -62,6 +63,11 @@ void tablet_double_free(struct tablet_double *tablet)
 void tablet_double_faults(struct tablet_double *tablet, const struct tablet_double_faults *faults)
 {
     tablet->faults = *faults;
+}
+
+void tablet_double_drop_late(struct tablet_double *tablet)
+{
+    tablet->drops_late = true;
 }
 
 void tablet_double_cut(struct tablet_double *tablet, const void *node, bool cut)
@@ -142,7 +148,7 @@ static void come_late(void *arg)
     CH_FIBER_ENTRY();
     struct late *late = arg;
     bool matched;
-    if (ch_sleep_until(late->tablet->world, late->when) == CH_TIMEOUT)
+    if (ch_sleep_until(late->tablet->world, late->when) == CH_TIMEOUT && !late->tablet->drops_late)
         late->run(late->tablet, late->request, 0, &matched);
     base_arena_free(&late->arena);
     free(late);

@@ -24,6 +24,8 @@ struct tablet_double;
 struct tablet_double *tablet_double_new(struct ch_env *world, const char *zone);
 void tablet_double_free(struct tablet_double *tablet) CH_WAITS;
 void tablet_double_faults(struct tablet_double *tablet, const struct tablet_double_faults *faults);
+/* From now on no effect comes late, not even one that is in flight. */
+void tablet_double_drop_late(struct tablet_double *tablet);
 /* Calls of clients whose env's node is `node` hang until their deadline. */
 void tablet_double_cut(struct tablet_double *tablet, const void *node, bool cut);
 
