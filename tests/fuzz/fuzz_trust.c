@@ -35,7 +35,7 @@ static bool try_token(void)
     token_sign(signer, base_buf_bytes(&header), base_buf_bytes(&claims), &token);
     size_t signed_len = (size_t)((uint8_t *)memrchr(token.data, '.', token.len) - token.data);
     struct base_bytes before = base_bytes_dup(&scratch, base_bytes(token.data, signed_len));
-    if (!signed_after)
+    if (!signed_after && fuzz_below(16)) /* hardly any damaged token is good */
         fuzz_damage(&token);
     bool good = fuzz_exact(base_buf_bytes(&token), token_is_good);
     BASE_ASSERT(!good || base_bytes_starts_with(base_buf_bytes(&token), before));
