@@ -219,9 +219,12 @@ static struct base_status remains_judge(struct cli *cli, const struct clu_remain
         return REFUSE("what is left in %s does not say where the tables are; " RESTORE,
                       plan->master.dir);
     if (cli_is_fleet(cli) && plan->master.survivor_count > 1 && plan->level < ch_program_level())
-        return REFUSE("recovery needs feature level %u, and cannot upgrade the other hosts: stop "
-                      "them and add them to --lost, or " RESTORE,
-                      ch_program_level());
+        return REFUSE("recovery needs feature level %u, and cannot upgrade the other hosts: %sstop "
+                      "them and add them to --lost, which may lose blocks, or " RESTORE,
+                      ch_program_level(),
+                      plan->level >= 5 /* the commands of lower levels can lose all data */
+                          ? "use the command of the release that has the cluster's level, or "
+                          : "");
     if (base_status_drop(bak_plan_decode(
             name_of(cli, remains, base_arena_printf(arena, BAK_SCHEDULE_NAME, cell)),
             name_of(cli, remains, base_arena_printf(arena, BAK_RECORD_NAME, cell)), arena,
@@ -410,4 +413,7 @@ void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan)
         for (size_t k = 0, logs = paths_list(cli, tasks[i], "shard-", &shards); k < logs; k++)
             shard_print(cli, shards[k]);
     }
+    if (cli->cell.machine_count > 3)
+        printf("Any other shard has no log on this machine. The recovery prints its time, if "
+               "another survivor has a log.\n");
 }

@@ -66,8 +66,8 @@ static void losses_print(struct cli *cli, const struct txn_recovery *recovery)
     const Strata__Txlayer__V1__TableSurvey *table = recovery->outlook->table;
 
     if (!table->database_count && !recovery->survivor->told->last) {
-        printf("The data table has no rows of it. If it ever had a leader, the commits of its last "
-               "moments are lost.\n");
+        printf("The data table has no rows of it. If it ever had a leader, all its commits are "
+               "lost.\n");
         return;
     }
     if (table->database_count)
