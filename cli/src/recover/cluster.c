@@ -158,8 +158,7 @@ static CH_WAITS struct base_status machines_start(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
-/* One pass. UNAVAILABLE: a txserver is still starting, or a shard is electing its leader. */
-static CH_WAITS struct base_status shards_try(struct cli *cli)
+static CH_WAITS uint32_t shards_count(struct cli *cli)
 {
     struct cli_txserver *servers;
     uint32_t count = 0;
@@ -167,11 +166,27 @@ static CH_WAITS struct base_status shards_try(struct cli *cli)
     for (size_t i = cli_txservers_ask(cli, &servers); i-- > 0;)
         if (servers[i].told && servers[i].told->shards > count)
             count = servers[i].told->shards;
-    if (count == 0)
-        return base_status_make(BASE_UNAVAILABLE, "no txserver answers; see strata ps");
-    for (uint32_t shard = 0; shard < count; shard++)
-        BASE_TRY(cli_recover_shard(cli, shard));
-    return BASE_STATUS_OK;
+    return count;
+}
+
+/* One pass. UNAVAILABLE: a txserver is still starting, or a shard is electing its leader.
+ * A recovered shard may name further ones, which were added while the clustermaster lagged. */
+static CH_WAITS struct base_status shards_try(struct cli *cli)
+{
+    uint32_t shard = 0, count;
+
+    while ((count = shards_count(cli)) > shard)
+        for (; shard < count; shard++) {
+            struct base_status status = cli_recover_shard(cli, shard);
+
+            BASE_TRY(base_status_unless(status, BASE_NOT_FOUND));
+            if (status.code == BASE_NOT_FOUND) {
+                BASE_TRY(cli_shards_declare(cli, count));
+                return base_status_make(BASE_UNAVAILABLE, "a txserver knows no shard %u", shard);
+            }
+        }
+    return count ? BASE_STATUS_OK
+                 : base_status_make(BASE_UNAVAILABLE, "no txserver answers; see strata ps");
 }
 
 static CH_WAITS struct base_status shards_recover(struct cli *cli, ch_time deadline)

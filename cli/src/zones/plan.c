@@ -361,6 +361,17 @@ struct base_status cli_shards_add(struct cli *cli, unsigned more)
 
 /* ---- for other commands ---- */
 
+struct base_status cli_shards_declare(struct cli *cli, unsigned shards)
+{
+    struct change change;
+
+    BASE_TRY(plan_read(cli, &change));
+    if (change.plan.shards >= shards)
+        return BASE_STATUS_OK;
+    change.plan.shards = change.plan.first_added = shards;
+    return plan_write(&change);
+}
+
 bool cli_shards_choose_tasks(struct cli *cli)
 {
     struct base_arena kept = cli->arena; /* a drain asks again and again */

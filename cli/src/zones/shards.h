@@ -39,6 +39,8 @@ void cli_copies_warn(const char *zone);
 struct base_status cli_shards_spread(struct cli *cli, unsigned servers) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_shards_add(struct cli *cli, unsigned more) CH_WAITS BASE_MUST_CHECK;
 struct base_status cli_shards_follow_machines(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+/* Tells the txservers that so many shards exist, without letting them found any. */
+struct base_status cli_shards_declare(struct cli *cli, unsigned shards) CH_WAITS BASE_MUST_CHECK;
 /* 0: no limit. */
 struct base_status cli_shards_limit(struct cli *cli, unsigned shards) CH_WAITS BASE_MUST_CHECK;
 /* Whether the txservers leave a drained machine by themselves. True too if that is unknown. */

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `strata recover cluster` after a failure under load: it loses only writes from the fault on and warns of them, refuses old machines, and the cluster grows again.
-#   recover_cluster.sh STRATA local|two|damage|hosts
+#   recover_cluster.sh STRATA local|two|added|damage|hosts
 set -uo pipefail
 here=$(dirname "$(readlink -f "$0")") strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-recover-XXXXXX")
 export STRATA_DIR=$dir/h1 XDG_CONFIG_HOME=$dir/config NODE_PATH=$here/../../clients/node_modules METADATA_SERVER_DETECTION=none
@@ -118,6 +118,25 @@ story_two() {
   verify
 }
 
+# Only a database's map of entity groups names the added shard.
+story_added() {
+  up --machines 4
+  for n in 1 2; do must "$strata" put Item/$n "{\"n\": $n}"; done
+  must "$strata" shards servers 4
+  eventually whole
+  must "$strata" masters move-lead clustermaster m1
+  must "$strata" kill master:m3 -STOP
+  must "$strata" shards add 1
+  must "$strata" entity-groups move Item/2 - 4
+  must "$strata" down --kill
+  rm -r "$STRATA_DIR"/machines/*/agent/tasks/txserver/*/shard-4
+  must timeout 100 "$strata" recover cluster --lost m1,m2 --yes
+  must "$strata" put Item/3 '{"n": 3}'
+  shows 'total: 6' gql 'SELECT SUM(n) AS total FROM Item'
+  up --machines 4
+  soon '^shard-4 .*\(voter.*\(voter' shards
+}
+
 # damage DIRECTORY [SECTOR]: changes a byte in the log, by default in the middle of its sectors.
 damage() {
   local file sector
@@ -217,6 +236,7 @@ story_hosts() {
 case $2 in
   local) story_local ;;
   two) story_two ;;
+  added) story_added ;;
   damage) story_damage ;;
   hosts) story_hosts ;;
   *) fail "there is no story $2" ;;

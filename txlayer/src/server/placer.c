@@ -4,6 +4,7 @@
  * README.md, invariants N1 to N4. */
 #include <inttypes.h>
 #include <limits.h>
+#include <sys/param.h>
 
 #include "chassis/log.h"
 #include "chassis/scaling.h"
@@ -325,6 +326,17 @@ static bool is_moving(const struct txn__shard *shard, const struct con_log_view 
     return view->joint;
 }
 
+/* A recovered plan may lack an added shard, which then only the databases' maps name. */
+static uint32_t shards_named(const struct txn__server *server)
+{
+    uint32_t count = server->shard_count;
+    for (uint32_t i = 0; i < server->shard_count; i++)
+        for (const struct txn__mapped *at = server->shards[i]->agreed.mapped; at; at = at->hh.next)
+            for (size_t k = 0; k < at->database->map->n_owners; k++)
+                count = MAX(count, at->database->map->owners[k]->shard + 1);
+    return count;
+}
+
 static Strata__Txlayer__V1__ListShardsReply *shards_tell(const struct txn__server *server,
                                                          struct base_arena *arena)
 {
@@ -339,7 +351,7 @@ static Strata__Txlayer__V1__ListShardsReply *shards_tell(const struct txn__serve
     answer->address = ch_data_of(base_bytes(address, strcspn(address, ",")));
     answer->tasks = ch_data_of(
         base_bytes_dup(arena, base_bytes(server->plans.own.tasks, server->plans.own.plan.servers)));
-    answer->shards = server->shard_count;
+    answer->shards = shards_named(server);
     answer->servers = server->plans.own.plan.servers;
     answer->settled = txn__has_joined_all(server);
     answer->kept = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__KeptShard *, server->shard_count);
