@@ -246,7 +246,7 @@ Test(journal, former_life)
     base_buf_free(&bytes);
 }
 
-/* The search for the batch after the greatest number would begin at 0, and find that batch again. */
+/* The search for the batch after the greatest number would begin at 0, and find it again. */
 Test(journal, a_batch_with_the_greatest_number_ends_the_replay)
 {
     struct blk__segment_head head;
