@@ -1,5 +1,6 @@
 // limits.js: every limit with a request that is just within it and one that is just beyond; every error code with a request that ends so.
 const { execFileSync } = require('child_process');
+const { processes } = require('../processes');
 const {
   aggregate, and, assert, begin, call, commit, dbl, ent, error, get, int, key, kind, limit, list, lookup, makeIndex, or, prop, put, refused, run, str, unindexed, upsert, where,
 } = require('./api');
@@ -88,7 +89,12 @@ error('FAILED_PRECONDITION', 'A version mismatch with the strategy `FAIL`.', asy
 error('RESOURCE_EXHAUSTED', 'The request is over 10 MiB, the server is overloaded, or the disks are nearly full. Deletes still work on full disks.', () => refused('RESOURCE_EXHAUSTED', '', 'Commit', megabytes(11)));
 error('UNIMPLEMENTED', 'The method or the option is not served.', () => refused('UNIMPLEMENTED', '', 'ListIndexes', { filter: 'x' }));
 error('PERMISSION_DENIED, UNAUTHENTICATED', 'The credentials are missing, invalid, of another project, or of too low a role.', async () => { await get(at('here')); return ''; });
-error('DEADLINE_EXCEEDED', 'The deadline passed. A commit may still have happened.', () => refused('DEADLINE_EXCEEDED', '', 'RunQuery', { query: { kind: kind('Bulk') } }, 1).then(() => ''));
+error('DEADLINE_EXCEEDED', 'The deadline passed. A commit may still have happened.', async () => {
+  const txservers = processes().filter(({ name }) => name.startsWith('txserver/')), signal = name => txservers.forEach(({ pid }) => process.kill(pid, name));
+  signal('SIGSTOP');
+  await refused('DEADLINE_EXCEEDED', '', 'RunQuery', { query: { kind: kind('Bulk') } }, 100).finally(() => signal('SIGCONT'));
+  return '';
+});
 // The last one: the front server is ended, and the cell starts it again.
 error('UNAVAILABLE', 'A server is restarting. Retry. A commit may still have happened.', async () => {
   const front = execFileSync(process.env.STRATA, ['ps']).toString().split('\n').map(line => line.trim().split(/\s+/)).find(([task]) => task.startsWith('queryserver'));
