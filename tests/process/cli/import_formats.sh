@@ -147,7 +147,7 @@ shows 'n: 12' gql 'SELECT COUNT(*) AS n FROM Heavy'
 echo "{\"a\": [$(yes 1 | head -7000000 | paste -sd,)]}" >large.json
 echo "{\"a\": {$(seq -f "\"%g\":[$(yes '{}' | head -1100 | paste -sd,)]" -s, 1000)}}" >frame.json
 (
-  (ulimit -v 400000 && "$strata" version) >/dev/null 2>&1 && ulimit -v 400000
+  (ulimit -v 400000 && env -u ASAN_OPTIONS -u UBSAN_OPTIONS "$strata" version) >/dev/null 2>&1 && ulimit -v 400000
   refuses 'line 1: the JSON is too large for one entity' import large.json --kind Large --dry-run
   shows 'would import 1000 entities' import frame.json --kind Large --dry-run
   exit "$failed"
