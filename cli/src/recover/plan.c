@@ -174,23 +174,28 @@ static CH_WAITS struct base_status master_find(struct cli *cli, struct clu_recov
 static struct base_status blockmaster_find(struct cli *cli, const struct clu_remains *remains,
                                            struct cli_recovery *plan)
 {
+    const char *found = NULL;
+
     for (uint32_t i = 0; i < CON_MEMBERS_MAX; i++) {
         const char *machine = clu_remains_pin(remains, "blockmaster", i);
 
         if (!machine || !cli_machine_find(cli, machine) || cli_recovery_loses(plan, machine))
             continue;
-        if (plan->blocks.dir || !cli_machine_is_here(cli, machine))
+        if (found && strcmp(machine, plan->master.survivors[0]) == 0)
+            machine = found; /* The clustermaster's machine must stay. */
+        if (found || !cli_machine_is_here(cli, machine))
             return REFUSE("machine %s has a blockmaster, and recovery needs exactly one, on this "
                           "host: stop %s and add it to --lost, or " RESTORE,
                           machine, machine);
+        found = machine;
         plan->blocks.dir = base_arena_printf(&cli->arena, "%s/agent/tasks/blockmaster/%" PRIu32,
                                              cli_machine_dir(cli, machine), i);
         plan->blocks.self =
             base_arena_printf(&cli->arena, "/%s/blockmaster/%" PRIu32, cli->cell.cell, i);
     }
-    return plan->blocks.dir ? BASE_STATUS_OK
-                            : REFUSE("no machine that is left has a blockmaster, and only its log "
-                                     "says what the blocks are; " RESTORE);
+    return found ? BASE_STATUS_OK
+                 : REFUSE("no machine that is left has a blockmaster, and only its log "
+                          "says what the blocks are; " RESTORE);
 }
 
 static struct base_bytes name_of(struct cli *cli, const struct clu_remains *remains,

@@ -170,5 +170,7 @@ int cli_recover_shard_command(struct cli *cli, const struct cli_args *args)
     status = carry_out(&recovery);
     if (base_failed(status))
         return cli_fail(cli, status);
+    printf("The check of the data follows. It waits for any other shard that has no leader.\n");
+    fflush(stdout);
     return cli_check(cli, &(struct cli_check_options){ .repair = true });
 }

@@ -182,18 +182,25 @@ static CH_WAITS const char *moves_missing(const struct change *change)
     struct cli_txserver *all;
     struct cli_group *shards;
     size_t count = cli_txservers_ask(cli, &all);
+    unsigned answers = 0;
 
-    for (size_t i = 0; i < count && !first; i++)
-        first = task_of(cli, all[i].task.target) >= 0 ? all[i].told : NULL;
+    for (size_t i = 0; i < count; i++)
+        if (all[i].told && task_of(cli, all[i].task.target) >= 0 && answers++ == 0)
+            first = all[i].told;
     for (size_t i = 0; i < count && first; i++) {
         const Strata__Txlayer__V1__ListShardsReply *told = all[i].told;
         long task = task_of(cli, all[i].task.target);
 
-        if (task >= 0 && (told ? !told->settled || told->servers != first->servers ||
-                                     told->shards < change->plan.shards
-                               : is_planned(first, task)))
-            return base_arena_printf(&cli->arena, "txserver/%ld %s", task,
-                                     told ? "still joins or leaves shards" : "does not answer");
+        if (task < 0 || (told ? told->settled && told->servers == first->servers &&
+                                    told->shards >= change->plan.shards
+                              : !is_planned(first, task)))
+            continue;
+        if (told && answers < first->servers)
+            return base_arena_printf(&cli->arena,
+                                     "the shards use %u txservers, but only %u %s; see strata ps",
+                                     first->servers, answers, answers == 1 ? "answers" : "answer");
+        return base_arena_printf(&cli->arena, "txserver/%ld %s", task,
+                                 told ? "still joins or leaves shards" : "does not answer");
     }
     count = first ? cli_shards_ask(cli, &shards) : 0;
     for (size_t i = 0; i < count; i++)

@@ -133,8 +133,13 @@ story_added() {
   must timeout 100 "$strata" recover cluster --lost m1,m2 --yes
   must "$strata" put Item/3 '{"n": 3}'
   shows 'total: 6' gql 'SELECT SUM(n) AS total FROM Item'
+  soon 'm4 ' ps blockmaster
+  refuses 'stop m4 and add it to --lost' recover cluster --yes
+  "$strata" shards add 1 >"$dir/said" &
+  eventually grep 'txservers, but only 2 answer' "$dir/said"
   up --machines 4
   soon '^shard-4 .*\(voter.*\(voter' shards
+  must wait $!
 }
 
 # damage DIRECTORY [SECTOR]: changes a byte in the log, by default in the middle of its sectors.
