@@ -452,14 +452,15 @@ static grpc_op status_op(struct ch_tcall *call)
                                                       .status_details = &call->details } };
 }
 
-/* Whether the call never got as far as a connection. gRPC says so in words only, because the peer
- * of a call is unknown until it answers. Without these words a call counts as seen. A stream that a
- * draining server refused is sent again by gRPC itself. */
+/* Whether the call never got as far as a connection, or the server refused its stream (error 7).
+ * gRPC says so in words only, because the peer of a call is unknown until it answers. Without these
+ * words a call counts as seen. A stream that a GOAWAY excludes is sent again by gRPC itself. */
 static bool never_seen(const struct ch_tcall *call)
 {
     static const char *const texts[] = { "failed to connect to all addresses",
                                          "connections to all backends failing",
-                                         "DNS resolution failed" };
+                                         "DNS resolution failed",
+                                         "Received RST_STREAM with error code 7" };
     if (call->barred)
         return true;
     if (call->code != GRPC_STATUS_UNAVAILABLE)

@@ -150,6 +150,30 @@ Test(rpc_unix, calls_that_meet_a_draining_server_run_elsewhere)
     echo_run_unix(meet_a_draining_socket);
 }
 
+/* A stopping server has no fiber for the calls of a client that is late, and refuses their streams.
+ * They have not run, so even those that may not be repeated are made elsewhere. */
+RPC_TEST_REAL(calls_whose_stream_is_refused_run_elsewhere)
+{
+    enum { CALLS = 8 };
+    struct echo other = { .env = t->env };
+    struct base_status status;
+    char target[300];
+    echo_serve(t, NULL);
+    echo_serve(&other, NULL);
+    snprintf(target, sizeof(target), "%s,%s", ch_server_address(t->server),
+             ch_server_address(other.server));
+    struct once once = { .t = t, .client = t->client = ch_client_new(t->env, target, NULL) };
+    while (other.calls == 0)
+        cr_assert(echo_call(t, ECHO_METHOD(SAY), echo_request(t, "x"), NULL, &status));
+    size_t before = t->calls;
+    ch_gate_close(&other.server->gate);
+    for (int i = 0; i < CALLS; i++)
+        act_once(&once);
+    cr_assert_eq(once.good, CALLS, "%zu of %d: %s", once.good, CALLS, once.text);
+    cr_assert_eq(t->calls, before + CALLS);
+    echo_stop_server(&other, CH_S);
+}
+
 struct steady {
     struct echo *t;
     size_t good, bad;
