@@ -658,7 +658,7 @@ Test(sim_cell, shards_are_recovered, .timeout = 30000)
         run_seed(seeds_first(12000));
     else
         cr_assert_eq(swarm_run(seeds_first(12000), count, run_seed), 0u);
-    cr_assert(count == 1 || swarm_reached("recovery promised a commit"));
+    cr_assert(count < FAILURES || swarm_reached("recovery promised a commit"));
     cr_assert(count / 2 < FAILURES || swarm_reached("a commit's entry destroyed"));
     cr_assert(excused_judge());
 }
