@@ -121,9 +121,11 @@ void qry_walk_close(struct qry_walk *walk)
 
 /* ---- streams ---- */
 
-static struct base_bytes suffix_of(const struct qry_stream *stream, const struct txn_row *row)
+/* Of the row at which the stream stands. */
+static struct base_bytes current_suffix(const struct qry_stream *stream)
 {
-    return base_bytes(row->key.data + stream->prefix.len, row->key.len - stream->prefix.len);
+    struct base_bytes key = stream->rows[stream->at].key;
+    return base_bytes(key.data + stream->prefix.len, key.len - stream->prefix.len);
 }
 
 static struct base_bytes join(struct base_arena *arena, struct base_bytes prefix,
@@ -345,7 +347,7 @@ static bool is_time_up(struct qry_walk *walk, const struct qry_stream *stream)
 
 static bool is_passed_over(const struct qry_walk *walk, const struct qry_stream *stream)
 {
-    struct base_bytes suffix = suffix_of(stream, &stream->rows[stream->at]);
+    struct base_bytes suffix = current_suffix(stream);
     return before_target(walk, suffix) || is_hidden(walk, suffix);
 }
 
@@ -376,22 +378,28 @@ static CH_WAITS struct base_status seek(struct qry_walk *walk, struct qry_stream
     }
 }
 
-/* Moves all streams to one suffix. *found false: one is at its end, or the walk has paused. */
+/* Moves all streams to one suffix. *found false: one is at its end, or the walk has paused.
+ *
+ * A stream is compared with the stream before it, and not with the walk's edge. A seek may move the
+ * edge to a page's `next`, where no other stream has stood, and `next` may be a live row's key. */
 static CH_WAITS struct base_status agree(struct qry_walk *walk, bool *found)
 {
     size_t agreeing = 0, count = walk->plan->scan_count;
+    struct base_bytes match = BASE_BYTES_EMPTY;
     for (size_t i = 0; agreeing < count; i = (i + 1) % count) {
         struct qry_stream *stream = &walk->streams[i];
         struct base_status status = seek(walk, stream, found);
         if (base_failed(status) || !*found)
             return status;
-        struct base_bytes suffix = suffix_of(stream, &stream->rows[stream->at]);
-        bool there = walk->at.kind == QRY_EDGE_AT && !walk->at.after &&
-                     base_bytes_eq(suffix, base_buf_bytes(&walk->at.suffix));
+        struct base_bytes suffix = current_suffix(stream);
+        bool there = agreeing > 0 && base_bytes_eq(suffix, match);
         agreeing = there ? agreeing + 1 : 1;
+        match = suffix;
         if (!there)
             move_to(walk, suffix, false);
     }
+    for (size_t i = 0; count > 1 && i < count; i++)
+        BASE_ASSERT(base_bytes_eq(current_suffix(&walk->streams[i]), match));
     return BASE_STATUS_OK;
 }
 
@@ -477,7 +485,7 @@ size_t qry_walk_take_plain(struct qry_walk *walk, size_t most, const struct txn_
     stream->stood += count;
     stream->stood_at += count;
     walk->rows += count;
-    move_to(walk, suffix_of(stream, &stream->rows[stream->at]), true);
+    move_to(walk, current_suffix(stream), true);
     return count;
 }
 

@@ -2,6 +2,7 @@
  * far it has come. */
 
 #include "bed.h"
+#include "chassis/fault.h"
 
 enum { TASKS = 4000, CALL_S = 20 };
 
@@ -159,6 +160,18 @@ BED_TEST(a_count_fetches_no_rows)
               "{'mode':'TRANSACTIONAL','transaction':'%s','mutations':[{'upsert':{'key':{'path':[{'"
               "kind':'a','id':'1'}]}}}]}",
               bed_base64(t, reply->transaction));
+}
+
+/* A bulk page may end with the key of the next live row. Only one index of a join has that row, so
+ * it is no match. */
+BED_TEST(a_join_counts_only_matches_across_bulk_pages)
+{
+    write_all(t, "insert", 1, TASKS);
+    OK(ch_fault_set(t->server->env, "queryapi.small_pages", "fail"));
+    count(t, "", "SELECT COUNT(*) FROM T WHERE a = 1 AND b = 1", 1);
+    count(t, "", "SELECT SUM(a) FROM T WHERE a = 1 AND b = 1", 1);
+    count(t, "", "SELECT COUNT(*) FROM T WHERE a = 0 AND b = 0", 0);
+    cr_assert_gt(t->store.bulk_rows, (uint64_t)TASKS);
 }
 
 /* The statistics lie between the kinds T and a. */

@@ -363,7 +363,9 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
             struct base_bytes key = base_bytes(row->key.data + skip, row->key.len - skip);
             if ((scan->limit && page->count == scan->limit) || bytes > PAGE_BYTES) {
                 page->more = true;
-                page->next = next_after(arena, scan, page->rows[page->count - 1].key);
+                page->next = scan->bulk && !scan->descending
+                                 ? base_bytes_dup(arena, key)
+                                 : next_after(arena, scan, page->rows[page->count - 1].key);
                 break;
             }
             if (store->damaged &&
