@@ -81,6 +81,14 @@ uint64_t ch_sim_probe_count(const struct ch_sim *sim, const char *name);
 /* Calls `fn` for each probe that was reached: for a test that sums over many worlds. */
 void ch_sim_probes_each(const struct ch_sim *sim, void (*fn)(const char *name, uint64_t count));
 
+/* Returns a threshold of the product, such as the rows of a page. That is `usual`, except in a
+ * world that draws its thresholds. There three seeds of four make it 1 to 16 times `least`, but no
+ * more than `usual`, so that a few hundred rows take the paths of a million. The result depends
+ * only on the seed and the arguments, so all nodes agree on it for the world's whole life. */
+size_t ch_sim_threshold(struct ch_env *env, const char *name, size_t least, size_t usual);
+/* Call it before the first node starts. */
+void ch_sim_draw_thresholds(struct ch_sim *sim);
+
 /* ---- network faults. Hosts are node addresses without a port. ---- */
 void ch_sim_net_delay(struct ch_sim *sim, ch_time min,
                       ch_time max); /* of every message; default 50..500 us */

@@ -15,6 +15,7 @@
  * does for a fiber that never waits, after SLICE_CPU_MAX of CPU time (guard.h). */
 #include "sim_int.h"
 
+#include "base/codec.h"
 #include "fiber/fiber_int.h"
 #include "fiber/guard.h"
 
@@ -127,6 +128,25 @@ struct ch_sim *ch_sim_new(uint64_t seed)
     };
     sim->guard = ch__guard_start(&sim->loop, &guard);
     return sim;
+}
+
+void ch_sim_draw_thresholds(struct ch_sim *sim)
+{
+    sim->draws_thresholds = true;
+}
+
+size_t ch_sim_threshold(struct ch_env *env, const char *name, size_t least, size_t usual)
+{
+    enum { USUAL_ONE_IN = 4, DOUBLINGS = 4 };
+    if (!env->simulated || !ch__sim_of(env)->draws_thresholds)
+        return usual;
+    BASE_ASSERT(least > 0);
+    struct ch__rng dice = { base_hash(name, strlen(name), ch__sim_of(env)->seed) };
+    if (ch__rng_next(&dice) % USUAL_ONE_IN == 0)
+        return usual;
+    size_t drawn = least << ch__rng_next(&dice) % DOUBLINGS;
+    drawn += ch__rng_next(&dice) % drawn;
+    return drawn < usual ? drawn : usual;
 }
 
 uint64_t ch_sim_seed(uint64_t fallback)

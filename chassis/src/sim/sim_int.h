@@ -162,7 +162,7 @@ struct ch_sim {
     struct ch_loop loop;
     ch_time now;
     uint64_t seed, trace, instant_steps;
-    bool print_trace;
+    bool print_trace, draws_thresholds;
     struct ch__rng schedule, net_rng, disk_rng, user;
     struct ch_sim_node *nodes; /* newest first */
     struct ch_sim_node *tester;
