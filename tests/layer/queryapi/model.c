@@ -38,7 +38,8 @@ static struct model_value make_value(struct model *m)
 void model_make_entity(struct model *m, struct model_entity *entity, int id)
 {
     static const char *const kinds[] = { "K", "K", "K", "L" };
-    *entity = (struct model_entity){ .name_space = model_pick(m, 6) ? "" : "n" };
+    *entity = (struct model_entity){ .name_space = model_pick(m, 6) ? "" : "n",
+                                     .revision = ++m->revisions };
     for (int up = model_pick(m, 3); up > 0; up--)
         entity->path[entity->depth++] = (struct model_element){ "P", 1 + model_pick(m, 2) };
     entity->path[entity->depth++] = (struct model_element){ kinds[model_pick(m, 4)], id };
@@ -48,6 +49,29 @@ void model_make_entity(struct model *m, struct model_entity *entity, int id)
         for (int i = 0; i < MODEL_VALUES; i++)
             if (model_pick(m, 10) || entity->counts[p] >= 0)
                 entity->values[p][i] = make_value(m);
+    }
+}
+
+void model_change_entity(struct model *m, struct model_entity *entity)
+{
+    struct model_entity changed;
+    model_make_entity(m, &changed, 1);
+    changed.name_space = entity->name_space;
+    changed.depth = entity->depth;
+    memcpy(changed.path, entity->path, sizeof(changed.path));
+    *entity = changed;
+}
+
+void model_make_similar(struct model *m, struct model_entity *entity)
+{
+    enum { ORIGINALS = 3 };
+    for (int p = 0; entity >= m->entities + ORIGINALS && p < MODEL_PROPERTIES; p++) {
+        const struct model_entity *original = &m->entities[model_pick(m, ORIGINALS)];
+        if (model_pick(m, 4) == 0)
+            continue;
+        memcpy(entity->values[p], original->values[p], sizeof(entity->values[p]));
+        entity->counts[p] = original->counts[p];
+        entity->excluded[p] = original->excluded[p];
     }
 }
 
@@ -413,7 +437,8 @@ int model_answer(const struct model *m, const struct model_query *query, struct 
     for (int e = 0; e < m->count; e++) {
         const struct model_entity *entity = &m->entities[e];
         int from = count;
-        if (strcmp(entity->name_space, query->name_space) || !is_below(entity, query) ||
+        if (entity->deleted || strcmp(entity->name_space, query->name_space) ||
+            !is_below(entity, query) ||
             (query->kind && strcmp(entity->path[entity->depth - 1].kind, query->kind)))
             continue;
         for (int way = 0; way < ways_of(query); way++) {
@@ -603,6 +628,14 @@ bool model_move_filter(struct model *m, struct model_query *query)
 }
 
 /* ---- values of replies ---- */
+
+int model_revision(const qry_entity *entity)
+{
+    for (size_t i = 0; i < entity->n_properties; i++)
+        if (base_bytes_eq_str(ch_bytes_of(entity->properties[i]->key), "revision"))
+            return (int)entity->properties[i]->value->integer_value;
+    return 0;
+}
 
 double model_number(struct model_value value)
 {

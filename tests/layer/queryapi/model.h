@@ -6,7 +6,8 @@
 #include "base/bytes.h"
 #include "queryapi/ds.h"
 
-enum { MODEL_ENTITIES = 60, MODEL_PROPERTIES = 4, MODEL_VALUES = 3, MODEL_RESULTS = 4000 };
+enum { MODEL_ENTITIES = 60, MODEL_ENTITIES_MAX = 360 };
+enum { MODEL_PROPERTIES = 4, MODEL_VALUES = 3, MODEL_RESULTS = 4000 };
 extern const char *model_names[MODEL_PROPERTIES]; /* in their order; the first is nested */
 /* Names the first property o.__key__. Its keys are then those of entity values. */
 void model_use_inner_keys(bool use);
@@ -29,6 +30,8 @@ struct model_entity {
     struct model_value values[MODEL_PROPERTIES][MODEL_VALUES];
     int counts[MODEL_PROPERTIES]; /* -1: not an array */
     bool excluded[MODEL_PROPERTIES];
+    int revision; /* An unindexed property has this number, so that a stale entity shows. */
+    bool deleted; /* The entity keeps its key and values, which random queries may use. */
 };
 struct model_filter {
     int property; /* -1: the key */
@@ -58,13 +61,18 @@ struct model_result {
     struct model_value at[MODEL_PROPERTIES]; /* of each property that orders or is output */
 };
 struct model {
-    struct model_entity entities[MODEL_ENTITIES];
+    struct model_entity entities[MODEL_ENTITIES_MAX];
     int count;
+    int revisions; /* This many have been given out. */
     uint64_t random;
 };
 
 int model_pick(struct model *m, int n); /* 0 to n - 1 */
 void model_make_entity(struct model *m, struct model_entity *entity, int id);
+/* Gives an entity other values under the same key, and revives it if it was deleted. */
+void model_change_entity(struct model *m, struct model_entity *entity);
+/* Takes most of an entity's properties from the first few entities, so that joins find many. */
+void model_make_similar(struct model *m, struct model_entity *entity);
 void model_make_query(struct model *m, struct model_query *query);
 /* A query with several equalities, which some entity satisfies. */
 void model_make_equalities(struct model *m, struct model_query *query);
@@ -90,6 +98,8 @@ void model_put_key(struct base_buf *out, const struct model_entity *entity);
 void model_put_query(struct base_buf *out, const struct model_query *query, bool keys_only);
 /* Whether a value of a reply is this one, in a form that a projection may have. */
 bool model_is_value(const qry_value *value, struct model_value expected);
+/* The revision of an entity of a reply, or 0 if it has none. */
+int model_revision(const qry_entity *entity);
 double model_number(struct model_value value);
 
 #endif

@@ -98,16 +98,18 @@ static void put_inner_keys(struct base_buf *out, const struct model_entity *enti
 
 void model_put_entity(struct base_buf *out, const struct model_entity *entity)
 {
-    bool first = true;
+    enum { LARGE_EVERY = 16, LARGE_BYTES = 1500 };
     base_buf_put_str(out, "{'key':");
     model_put_key(out, entity);
-    base_buf_put_str(out, ",'properties':{");
+    base_buf_printf(out,
+                    ",'properties':{'revision':{'integerValue':'%d','excludeFromIndexes':true},"
+                    "'padding':{'stringValue':'%*s','excludeFromIndexes':true}",
+                    entity->revision, entity->revision % LARGE_EVERY ? 0 : LARGE_BYTES, "");
     for (int p = 0; p < MODEL_PROPERTIES; p++) {
         const char *dot = strchr(model_names[p], '.');
         if (entity->counts[p] < 0 && entity->values[p][0].type == M_NONE)
             continue;
-        base_buf_put_str(out, first ? "" : ",");
-        first = false;
+        base_buf_put_str(out, ",");
         if (dot && strcmp(dot, ".__key__") == 0 && !entity->excluded[p] && entity->counts[p]) {
             put_inner_keys(out, entity);
             continue;

@@ -7,7 +7,7 @@ if(TARGET queryapi_core)
     PRIVATE ${CMAKE_SOURCE_DIR}/txlayer/src)
   target_link_libraries(txn_double PUBLIC base chassis txlayer_memory)
   target_sources(txn_double INTERFACE $<TARGET_OBJECTS:txn_double>)
-  add_library(qry_bed STATIC ${CMAKE_CURRENT_LIST_DIR}/bed.c)
+  add_library(qry_bed STATIC ${CMAKE_CURRENT_LIST_DIR}/bed.c ${CMAKE_CURRENT_LIST_DIR}/bed_calls.c)
   target_include_directories(qry_bed PUBLIC ${CMAKE_SOURCE_DIR}/tests/support)
   target_link_libraries(qry_bed PUBLIC queryapi_core txn_double names_double)
   foreach(test adoption contention cursors ended entities guesses hostile indexes ledger lifecycle long_queries passed queries repeats round_trips settings space ties transactions transfers unindexed upkeep)
@@ -19,8 +19,8 @@ if(TARGET queryapi_core)
   strata_test(test_qry_admin SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_admin.c
     DEPS qry_bed proto_datastore_admin_v1 proto_longrunning LABEL layer)
   set(qry_model ${CMAKE_CURRENT_LIST_DIR}/model.c ${CMAKE_CURRENT_LIST_DIR}/model_json.c)
-  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${qry_model} DEPS qry_bed LABEL layer TIMEOUT 300
-    SEEDED * FEW_SEEDS 4)
+  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model_checks.c ${qry_model}
+    DEPS qry_bed LABEL layer TIMEOUT 300 SEEDED * FEW_SEEDS 4)
   strata_test(test_qry_unindexed_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_unindexed_model.c ${qry_model}
     DEPS qry_bed LABEL layer TIMEOUT 300 SEEDED * FEW_SEEDS 1)
   if(NOT STRATA_SANITIZE STREQUAL "thread") # which criterion, part of the bed, does not know
