@@ -1,6 +1,7 @@
 /* output.c: see output.h. */
 #include "output.h"
 
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "entity/rows.h"
 
@@ -96,6 +97,7 @@ static struct base_status add_from_place(struct making *m, const struct qry_curs
 static size_t fetch_size(const struct qry_server *server, size_t most)
 {
     size_t count = QRY_BATCH_BYTES / (server->entity_bytes + 100);
+    most = ch_sim_threshold(server->env, "queryapi entities of a get", 4, most);
     return count < 1 ? 1 : count > most ? most : count;
 }
 

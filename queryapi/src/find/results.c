@@ -351,6 +351,7 @@ static void skip_group(struct qry_results *r)
             continue; /* it is beyond the group already */
         part->ready = false;
         qry_walk_skip(&part->walk, &place);
+        ch_sim_probe(r->request->server->env, "queryapi rest of a distinct value skipped");
     }
 }
 

@@ -153,7 +153,8 @@ static CH_WAITS struct base_status fill_batch(struct running *r)
 static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_explained *explained)
 {
     r->read.bulk = is_long_walk(r);
-    size_t most = r->most = ch_background_rows(most_results(r));
+    size_t most = r->most = ch_background_rows(ch_sim_threshold(
+        r->request->server->env, "queryapi results of a batch", 8, most_results(r)));
     size_t page =
         r->query.limit >= 0 && (size_t)r->query.limit < most ? (size_t)r->query.limit : most;
     page += r->query.offset < SKIP_MAX ? (size_t)r->query.offset : SKIP_MAX;

@@ -192,7 +192,10 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
 static size_t page_max(const struct qry_walk *walk)
 {
     size_t scans = walk->plan->scan_count;
-    return scans > 1 ? MAX(PAGE_MIN, MIN(JOIN_ROWS_MAX / scans, JOIN_PAGE_MAX)) : walk->page;
+    if (scans == 1)
+        return walk->page;
+    return ch_sim_threshold(walk->request->server->env, "queryapi rows of a join's page", 2,
+                            MAX(PAGE_MIN, MIN(JOIN_ROWS_MAX / scans, JOIN_PAGE_MAX)));
 }
 
 static void take_page(struct qry_walk *walk, struct qry_stream *stream, const struct txn_page *page)
@@ -211,6 +214,8 @@ static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_s
                                              const struct txn_scan *scan, struct base_arena *arena,
                                              struct txn_page *page)
 {
+    if (scan->bulk && walk->plan->scan_count > 1)
+        ch_sim_probe(walk->request->server->env, "queryapi join read a bulk page");
     if (walk->maker.self)
         return walk->maker.make(walk->maker.self, scan, arena, page);
     if (stream->ties.plan)
@@ -274,7 +279,9 @@ static CH_WAITS struct base_status take_prefetched(struct qry_walk *walk, struct
     stream->arena = ahead->arena;
     ahead->arena = used;
     take_page(walk, stream, &ahead->page);
-    ch_sim_probe(walk->request->server->env, "queryapi page prefetched");
+    ch_sim_probe(walk->request->server->env, walk->plan->scan_count > 1
+                                                 ? "queryapi page of a join prefetched"
+                                                 : "queryapi page prefetched");
     return BASE_STATUS_OK;
 }
 
@@ -433,6 +440,7 @@ static struct base_status check_row(struct qry_walk *walk, bool *satisfies)
         struct qry_edge edge = walk->at;
         walk->at = walk->scratch;
         walk->scratch = edge;
+        ch_sim_probe(walk->request->server->env, "queryapi jumped from a row that fails");
     }
     return BASE_STATUS_OK;
 }
@@ -481,6 +489,7 @@ size_t qry_walk_take_plain(struct qry_walk *walk, size_t most, const struct txn_
         count++;
     if (count == 0)
         return 0;
+    ch_sim_probe(walk->request->server->env, "queryapi plain rows taken");
     stream->at += count;
     stream->stood += count;
     stream->stood_at += count;

@@ -1,6 +1,7 @@
 /* reads.c: see reads.h; and the methods BeginTransaction, Rollback. */
 #include "reads.h"
 
+#include "chassis/sim.h"
 #include "locks.h"
 
 #define OPTION(type) GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_##type
@@ -230,11 +231,13 @@ struct base_status qry_read_some(struct qry_request *request, struct qry_read *r
     BASE_TRY(begin_read(request, read, &first));
     if (read->locks)
         status = lock(request, read, (struct txn_lock){ .keys = keys, .key_count = count });
-    if (!base_failed(status) && take_mapped(read, keys, count, values))
+    if (!base_failed(status) && take_mapped(read, keys, count, values)) {
         read_at = read->timestamp;
-    else if (!base_failed(status))
+        ch_sim_probe(request->server->env, "queryapi entities came with their page");
+    } else if (!base_failed(status)) {
         status = txn_get_some(request->server->txn, request->database, read->timestamp, keys, count,
                               bytes_max, request->deadline, request->arena, values, &read_at);
+    }
     end_read(read, first, base_failed(status), read_at);
     return status;
 }

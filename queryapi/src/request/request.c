@@ -3,6 +3,7 @@
 
 #include "chassis/fault.h"
 #include "chassis/memory.h"
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "entity/rows.h"
 #include "queryapi/run.h"
@@ -98,7 +99,9 @@ struct txn_key qry_row_with_group(struct base_bytes row, struct base_bytes path)
 size_t qry_page_rows(const struct qry_server *server, size_t rows)
 {
     enum { FEW = 3 };
-    return ch_fault_hit(server->env, "queryapi.small_pages") ? MIN(rows, FEW) : rows;
+    return ch_fault_hit(server->env, "queryapi.small_pages")
+               ? MIN(rows, FEW)
+               : ch_sim_threshold(server->env, "queryapi rows of a page", 2, rows);
 }
 
 /* Ids are random, so that servers need not agree on them. Among a billion ids of one parent, the

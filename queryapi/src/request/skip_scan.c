@@ -5,6 +5,7 @@
 
 #include "base/search.h"
 #include "chassis/background.h"
+#include "chassis/sim.h"
 #include "server.h"
 
 enum {
@@ -152,6 +153,8 @@ static CH_WAITS struct base_status read_more(struct qry_skip_scan *s, struct qry
     if (!read.more)
         read.next = scan.end;
     struct qry_yield yield = keep_wanted(s, &read, limit, page);
+    if (base_bytes_cmp(base_buf_bytes(&s->at), read.next) > 0)
+        ch_sim_probe(d.env, "queryapi skip scan sought");
     if (!exact)
         s->yield = yield;
     page->read_at = read.read_at;

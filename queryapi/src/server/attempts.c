@@ -306,6 +306,9 @@ static CH_WAITS outcome_t try_guess(struct qry_committing *c)
     if (!right && outcome != QRY_TRY_GUESS_WRONG && outcome != QRY_TRY_CONFLICT)
         return QRY_TRY_FINAL;
     qry_guesses_learn(&server->guesses, kind, right);
+    if (right)
+        ch_sim_probe(server->env, kind == QRY_GUESS_KEPT ? "queryapi commit from kept entities"
+                                                         : "queryapi commit from missing entities");
     ch_count(right ? server->guessed_right : server->guessed_wrong, 1);
     return outcome;
 }

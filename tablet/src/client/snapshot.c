@@ -110,6 +110,7 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
     char address[TAB_ADDRESS_BYTES];
     if (!tab_owners_find(client->owners, ch_bytes_of(op->table_name), first, address))
         return NULL;
+    op->bytes_max = ch_sim_threshold(client->env, "tablet bytes of a page", 512, op->bytes_max);
     struct tab_page_server *server = server_at(client, address);
     if (ch_now(client->env) < MAX(server->refused_until, op->run ? server->runs_refused_until : 0))
         return NULL;

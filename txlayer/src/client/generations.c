@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "chassis/fiber.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "mapping.h"
 #include "stored.h"
@@ -204,6 +205,8 @@ struct base_status txn_get_some(struct txn_client *client, const char *database,
     if (mapped && !holds_at(&known, timestamp))
         BASE_TRY(get_guessed(client, database, keys, count, bytes_max, deadline, arena, values,
                              &timestamp, &known, &right));
+    else if (known.generation.id)
+        ch_sim_probe(txn__generations_of(client)->env, "txlayer cached generation used");
     if (!right && known.generation.id)
         keys = stored_keys(arena, known.generation.id, keys, count, 0);
     if (!right)

@@ -4,6 +4,7 @@
  * A follower's applier only retires the batches that the log records as applied (F1). */
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "chassis/usage.h"
 #include "lanes.h"
@@ -22,7 +23,7 @@ enum {
 /* The rows of one call to the table. */
 struct chunk {
     struct txn__cell_write *writes, *spare; /* the second is room for sorting */
-    size_t count, bytes;
+    size_t count, count_max, bytes;
 };
 
 /* Fills the chunk from the place `at` in a batch on. True: the batch is used up. */
@@ -35,7 +36,7 @@ static bool fill_from(struct chunk *chunk, const struct txn__batch *batch, struc
             database = chunk->writes[chunk->count - 1].database; /* see comes_before */
         for (; at->write < txn->write_count; at->write++) {
             const struct txn__logged_write *write = &txn->writes[at->write];
-            if (chunk->count == TXN__MUTATIONS_MAX ||
+            if (chunk->count == chunk->count_max ||
                 (chunk->count && chunk->bytes + write->value.len > TXN__MUTATE_BYTES_MAX))
                 return false;
             chunk->writes[chunk->count++] =
@@ -205,6 +206,8 @@ static CH_WAITS void apply_chunk(struct txn__lead *lead, struct chunk *chunk)
         batch_applied(lead);
     for (; lead->place.version < at.version; lead->place.version++)
         txn__rows_applied(lead->rows, lead->shard->unwritten->versions[lead->place.version]);
+    if (at.version > 0)
+        ch_sim_probe(lead->env, "txlayer batch applied in part");
     lead->place = at;
     txn__rows_applied_all(lead->rows);
     lead->untold = true;
@@ -255,7 +258,9 @@ static void run_applier(void *arg)
     ch_work_for_writers();
     struct txn__lead *lead = arg;
     struct chunk chunk = { .writes = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.writes)),
-                           .spare = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.spare)) };
+                           .spare = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.spare)),
+                           .count_max = ch_sim_threshold(lead->env, "txlayer rows of a write", 32,
+                                                         TXN__MUTATIONS_MAX) };
     while (!lead->closed && !ch_cancelled()) {
         if (txn__apply_is_stale(lead))
             skip_stale(lead);

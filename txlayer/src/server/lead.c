@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "chassis/clock.h"
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "chassis/trouble.h"
 
@@ -73,7 +74,8 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
         txn__conflict_new(shard->config->conflict_bytes,
                           lead->follower ? shard->written_timestamp : shard->forgotten_timestamp);
     lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
-    lead->gaps = txn__gaps_new(TXN__GAP_BYTES_MAX);
+    lead->gaps = txn__gaps_new(
+        ch_sim_threshold(lead->env, "txlayer bytes of gaps", 4096, TXN__GAP_BYTES_MAX));
     lead->bulk = txn__bulk_limits(lead->env);
     lead->id = seed;
     lead->term = shard->term;
@@ -271,8 +273,10 @@ struct base_status txn__lead_confirm(struct txn__lead *lead, ch_time deadline)
         return txn__lead_gone(lead);
     if (lead->delegate)
         return txn__follow_confirm(lead, deadline);
-    if (con_log_has_lease(lead->shard->log))
+    if (con_log_has_lease(lead->shard->log)) {
+        ch_sim_probe(lead->env, "txlayer leader confirmed by its lease");
         return BASE_STATUS_OK;
+    }
     struct base_status status = con_log_read_barrier(lead->shard->log, deadline);
     if (!base_failed(status) && lead->closed)
         return txn__lead_gone(lead);

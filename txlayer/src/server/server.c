@@ -7,6 +7,7 @@
 
 #include "chassis/log.h"
 #include "chassis/memory.h"
+#include "chassis/sim.h"
 #include "chassis/startup.h"
 #include "chassis/usage.h"
 #include "old_log.h"
@@ -140,7 +141,9 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
             how->naming, base_arena_printf(&server->arena, "/%s/txserver", how->common->cell) });
     server->holds.naming = how->naming;
     server->pages =
-        txn__pages_new(ch_memory_share(how->env, 64, TXN__PAGES_BYTES_MAX), ch_random(how->env));
+        txn__pages_new(ch_sim_threshold(how->env, "txlayer bytes of cached pages", 64 << 10,
+                                        ch_memory_share(how->env, 64, TXN__PAGES_BYTES_MAX)),
+                       ch_random(how->env));
     status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);

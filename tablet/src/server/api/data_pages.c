@@ -222,6 +222,7 @@ static CH_WAITS bool take_alike(struct page *page, struct tab_cursor *cursor, st
     struct taking row = { page->rows.len };
     struct tab_cell_view cell;
     size_t common = 0, kept = 0;
+    uint64_t looked = page->looked;
     page->shared = 0;
     if (page->over || !is_before(base_buf_bytes(&reader->plain), end, &common))
         return false;
@@ -244,6 +245,8 @@ static CH_WAITS bool take_alike(struct page *page, struct tab_cursor *cursor, st
             (common == kept && !is_before(base_buf_bytes(&reader->plain), end, &common)))
             return false;
     }
+    if (page->looked > looked)
+        ch_sim_probe(page->server->env, "tablet rows taken alike");
     if (!take_rest(page, cursor, row))
         return false;
     note_progress(page, cursor);

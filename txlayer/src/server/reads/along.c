@@ -64,7 +64,8 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
     size_t count = MIN(run.count ? run.count : page->count, asked->rows_max);
     Strata__Txlayer__V1__GetOp *op = op_new(request, reply, count, arena);
     op->bytes_max = asked->bytes_max ? MIN(asked->bytes_max, factor * TXN__PAGE_BYTES) : 1;
-    for (size_t i = 0; i < count && i < factor * MAPPED_ROWS_MAX; i++) {
+    size_t most = factor * ch_sim_threshold(lead->env, "txlayer mapped rows", 2, MAPPED_ROWS_MAX);
+    for (size_t i = 0; i < count && i < most; i++) {
         struct base_bytes key =
             txn__mapped_key(&mapping, run.count ? run.rows[i].key : page->rows[i].key, arena);
         if (!key.len || TXN__KEY_LEN(key) > TXN_KEY_MAX)

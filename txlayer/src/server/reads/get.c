@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "chassis/context.h"
+#include "chassis/sim.h"
 
 enum { CROWDED_RETRY_MS = 10 };
 enum { LARGE_KEYS_MIN = 16, LARGE_BYTES_MIN = 256 << 10, LARGE_EVICTS_ONE_IN = 32 };
@@ -86,6 +87,8 @@ static void run_trip(void *arg)
     for (size_t i = 0; i < trip->count; i++)
         bulk = bulk && is_bulk(trip->missing[i].get);
     ch_count(trip->lead->shard->metrics->table_reads, distinct);
+    if (bulk)
+        ch_sim_probe(trip->lead->env, "txlayer get bypassed the caches");
     trip->status = txn__data_get(trip->lead->shard->tables, timestamp, keys, distinct,
                                  trip->bytes_max, bulk, trip->deadline, trip->arena, seen, &got);
     if (base_failed(trip->status) || trip->lead->closed)
@@ -211,6 +214,8 @@ static void get_from_memory(struct txn__lead *lead, struct txn__get *get, struct
             (struct missing){ get, base_bytes_dup(arena, base_buf_bytes(&key)), &values[i] };
     }
     base_buf_free(&key);
+    if (get->bytes > 0)
+        ch_sim_probe(lead->env, "txlayer values found in memory");
 }
 
 /* ---- all ---- */

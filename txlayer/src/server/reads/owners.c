@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "chassis/sim.h"
 #include "message.h"
 
 /* The scan's request for the range between two places. */
@@ -76,6 +77,8 @@ static void take_from_memory(const struct txn__owners *owners, struct txn__keys 
         }
     }
     keys->count = left;
+    if (part->recent_count > 0)
+        ch_sim_probe(owners->lead->env, "txlayer keys of a gap found in memory");
 }
 
 static CH_WAITS struct base_status ask_for_rows(const struct txn__owners *owners, size_t limit,

@@ -36,6 +36,7 @@ struct scan {
     struct base_bytes from, to; /* the places between which the rest of the range lies */
     struct txn__page page;
     size_t spare, looked; /* table rows */
+    size_t looks_max;     /* The page ends when it has looked at so many. */
     size_t found_spare;   /* live table rows to ask for, beyond what the page lacks */
     size_t keys_read;     /* in gaps */
     size_t keys_absent;   /* of those: they are newer than the scan, or have left the table */
@@ -98,7 +99,7 @@ static struct txn__part part_to(const struct scan *scan, struct base_bytes to,
                                .from = scan->from,
                                .to = to,
                                .timestamp = scan->owners.timestamp,
-                               .looks_max = TXN__PAGE_LOOKS,
+                               .looks_max = scan->looks_max,
                                .arena = arena };
 }
 
@@ -265,7 +266,7 @@ static void take_time(struct scan *scan)
 /* The page has cost enough and ends here. */
 static bool is_costly(const struct scan *scan)
 {
-    return scan->looked >= TXN__PAGE_LOOKS || ch_now(scan->lead->env) >= scan->until;
+    return scan->looked >= scan->looks_max || ch_now(scan->lead->env) >= scan->until;
 }
 
 static bool is_over(const struct scan *scan)
@@ -290,6 +291,7 @@ static CH_WAITS struct base_status pass_over(struct scan *scan, struct base_aren
         status = txn__lead_gone(lead);
     /* The wait must not use up the page's time, or the page could end without progress. */
     take_time(scan);
+    ch_sim_probe(lead->env, "txlayer scan took its turn among tombstones");
     while (!base_failed(status) && !is_over(scan)) {
         status = scan_part(scan, scratch);
         base_arena_reset(scratch);
@@ -396,12 +398,12 @@ static CH_WAITS bool pass_run(struct scan *scan, Strata__Txlayer__V1__ScanReply 
 {
     const Strata__Txlayer__V1__ScanRequest *request = scan->owners.request;
     const struct txn__page *page = &scan->page;
-    size_t rows =
-        request->limit && !request->mapping ? MIN(request->limit, RUN_ROWS_MAX) : page->row_max;
+    size_t most = ch_sim_threshold(scan->lead->env, "txlayer rows of a run", 2, RUN_ROWS_MAX);
+    size_t rows = request->limit && !request->mapping ? MIN(request->limit, most) : page->row_max;
     const struct txn__data_range range = { .from = scan->from,
                                            .to = scan->to,
                                            .timestamp = scan->owners.timestamp,
-                                           .rows_max = MIN(rows * RUN_DEAD_MAX, TXN__PAGE_LOOKS),
+                                           .rows_max = MIN(rows * RUN_DEAD_MAX, scan->looks_max),
                                            .found_max = rows,
                                            .bytes_max = page->byte_max };
     struct tab_run run;
@@ -437,7 +439,9 @@ struct base_status txn__read_scan(struct txn__lead *lead,
 {
     struct base_bytes database = ch_bytes_of(request->database);
     size_t limit = request->limit;
-    size_t most = request->count_only ? (size_t)lead->shard->config->count_rows : TXN__PAGE_ROWS;
+    size_t most = request->count_only
+                      ? (size_t)lead->shard->config->count_rows
+                      : ch_sim_threshold(lead->env, "txlayer rows of a page", 4, TXN__PAGE_ROWS);
     struct base_bytes low = txn__full_key_in(arena, database, ch_bytes_of(request->start));
     struct base_bytes high = txn__full_end_in(arena, database, ch_bytes_of(request->end));
     struct scan scan = {
@@ -445,10 +449,12 @@ struct base_status txn__read_scan(struct txn__lead *lead,
         .descending = request->descending,
         .from = request->descending ? high : low,
         .to = request->descending ? low : high,
+        .looks_max = ch_sim_threshold(lead->env, "txlayer looks of a page", 32, TXN__PAGE_LOOKS),
         .page = { .arena = arena,
                   .prefix = database.len + 1,
                   .keys_only = request->keys_only,
-                  .byte_max = TXN__PAGE_BYTES,
+                  .byte_max =
+                      ch_sim_threshold(lead->env, "txlayer bytes of a page", 1024, TXN__PAGE_BYTES),
                   .row_max = limit && limit < most ? limit : most },
     };
     if (TXN__KEY_LEN(request->start) > TXN_KEY_MAX + 1 ||

@@ -1,6 +1,7 @@
 /* settle.c: makes a read of a spread database wait until its rows are final: SPREAD.md, S4 and M3.
  * Its timestamp is above commits that are still on their way, since later ones may be acknowledged
  * by other shards. So it waits, but only for those that write what it reads. */
+#include "chassis/sim.h"
 #include "server/lanes.h"
 
 enum { CLAIM_USUAL_MS = 200 }; /* two rounds of a log between distant zones */
@@ -38,7 +39,12 @@ static bool is_in_flight(const struct txn__lane *lane, const struct txn__reading
             return true;
         least = flight->least < least ? flight->least : least;
     }
-    return least <= at && written_at(lane, reading) >= least;
+    if (least > at)
+        return false;
+    bool touched = written_at(lane, reading) >= least;
+    if (!touched)
+        ch_sim_probe(lane->lead->env, "txlayer read passed commits of other rows");
+    return touched;
 }
 
 static CH_WAITS struct base_status settle_log(struct txn__lane *lane,
