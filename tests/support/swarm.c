@@ -50,6 +50,18 @@ bool swarm_reached(const char *probe)
     return probe_of(&sum, probe)->count > 0;
 }
 
+size_t swarm_missed(const char *const *probes, size_t count)
+{
+    size_t missed = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (!swarm_reached(probes[i])) {
+            fprintf(stderr, "FAIL: no seed has reached \"%s\"\n", probes[i]);
+            missed++;
+        }
+    return missed;
+}
+
 /* ---- the swarm ---- */
 
 struct job {

@@ -12,5 +12,7 @@ size_t swarm_run(uint64_t first, uint64_t count, void (*run)(uint64_t seed));
 void swarm_keep_probes(const struct ch_sim *sim);
 /* Whether a seed of the last swarm had the probe. */
 bool swarm_reached(const char *probe);
+/* Prints those of the probes that no seed of the last swarm had, and returns their number. */
+size_t swarm_missed(const char *const *probes, size_t count);
 
 #endif

@@ -14,14 +14,14 @@ enum {
 
 #define MORE(name) GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__##name
 #define TEXT(...) base_arena_printf(&w->t->arena, __VA_ARGS__)
-#define EXPECT(condition, ...)                              \
-    do {                                                    \
-        if (!(condition)) {                                 \
+#define EXPECT(condition, ...)                                   \
+    do {                                                         \
+        if (!(condition)) {                                      \
             fprintf(stderr, "FAIL %s:%d: ", __FILE__, __LINE__); \
-            fprintf(stderr, __VA_ARGS__);                   \
-            fputc('\n', stderr);                            \
-            abort();                                        \
-        }                                                   \
+            fprintf(stderr, __VA_ARGS__);                        \
+            fputc('\n', stderr);                                 \
+            abort();                                             \
+        }                                                        \
     } while (0)
 
 static int pick(struct model_checker *w, int n)
@@ -319,7 +319,8 @@ void model_check_changed_query(struct model_checker *w)
 {
     struct model_query query = w->query;
     if (w->count > 0 && w->sorted_by > MODEL_PROPERTIES)
-        check_changed_query(w, (enum change)pick(w, query.projected_count ? CHANGES : NO_PROJECTION));
+        check_changed_query(w,
+                            (enum change)pick(w, query.projected_count ? CHANGES : NO_PROJECTION));
     w->query = query;
 }
 
@@ -352,9 +353,9 @@ static void check_sum_and_average(const struct model_checker *w, const qry_value
         numbers++;
         whole = whole && one.type == M_NUMBER;
     }
-    EXPECT(whole ? sum->value_type_case == VALUE(INTEGER_VALUE) &&
-                       (double)sum->integer_value == total
-                 : is_double(sum, total),
+    EXPECT(whole
+               ? sum->value_type_case == VALUE(INTEGER_VALUE) && (double)sum->integer_value == total
+               : is_double(sum, total),
            "the sum is %s, not %g: %s", bed_json(w->t, sum), total, json);
     EXPECT(numbers ? is_double(average, total / numbers)
                    : average->value_type_case == VALUE(NULL_VALUE),
@@ -365,8 +366,9 @@ void model_check_count(struct model_checker *w)
 {
     work_out_answer(w);
     int offset = pick(w, 4), limit = pick(w, 2) ? pick(w, w->count + 2) : INT32_MAX;
-    const char *json, *query = open_query(
-                          w, "'aggregationQuery':{'aggregations':[{'count':{}}],'nestedQuery':", false);
+    const char *json,
+        *query = open_query(
+            w, "'aggregationQuery':{'aggregations':[{'count':{}}],'nestedQuery':", false);
     const qry_aggregate_reply *reply =
         ask(w, AGGREGATE, TEXT("%s,'offset':%d,'limit':%d}}", query, offset, limit), &json);
     int got = (int)aggregate_at(reply, 0)->integer_value;

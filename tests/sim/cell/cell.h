@@ -91,6 +91,7 @@ struct cell_options {
     bool stays_old; /* the same, but only a recovery of machines raises it */
     /* The retention of a world whose limits bring history files within seconds; 0: it is none. */
     int64_t history_s;
+    bool thresholds; /* The seed also draws those of ch_sim_threshold. */
 };
 
 struct cell {
@@ -289,7 +290,7 @@ extern const struct cell_load bank_load, items_load, lists_load, registers_load,
 enum { LOADS = 13, LOADS_USUAL = 10, LOADS_ALL = (1 << LOADS_USUAL) - 1, LOADS_RARE = 1 << 7 };
 enum { LOAD_LISTS = 1 << 2, LOAD_REGISTERS = 1 << 3, LOAD_ROWS = 1 << 4, LOAD_DATABASES = 1 << 8 };
 enum {
-    LOAD_INDEXES = 1 << 6,
+    LOAD_INDEX_BUILDS = 1 << 6,
     LOAD_TICKETS = 1 << 9,
     LOAD_HOT_LISTS = 1 << 10,
     LOAD_COUNTERS = 1 << 11,

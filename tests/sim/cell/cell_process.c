@@ -168,7 +168,7 @@ static int program_main(struct ch_env *env, void *arg)
         disk_lies(env);
     if (program->args.def == &clu_agent_def)
         proc_make(env, program->machine);
-    if (program->args.def == &qry_service && cell.seed % 5 != 4)
+    if (program->args.def == &qry_service && cell.seed % 5 != 4 && !cell.options.thresholds)
         BASE_ASSERT(!base_failed(ch_fault_set(env, "queryapi.small_pages", "fail")));
     if (program->port_file)
         base_status_drop(ch_dir_make(env, "/ports"));

@@ -222,6 +222,8 @@ void cell_begin(uint64_t seed, const struct cell_options *options)
     cell.options = *options;
     cell.options.machines = options->machines ? options->machines : CELL_MACHINES;
     cell.sim = ch_sim_new(seed);
+    if (options->thresholds)
+        ch_sim_draw_thresholds(cell.sim);
     cell.pids = CELL_PID_FIRST;
     cell.value_max = value_sizes[seed % (sizeof(value_sizes) / sizeof(value_sizes[0]))];
     for (size_t i = 0; i < CELL_MACHINES; i++) {

@@ -238,7 +238,7 @@ static void some_kinds_with_walks(uint64_t seed)
     unsigned kinds = FAULT_KILL | ((unsigned)(bits >> 20) & (unsigned)(bits >> 40) & FAULTS_ALL);
 
     run_seed(
-        seed, (struct plan){ kinds, 6 * CH_S, 3 * CH_S, LOAD_INDEXES | LOAD_TICKETS },
+        seed, (struct plan){ kinds, 6 * CH_S, 3 * CH_S, LOAD_INDEX_BUILDS | LOAD_TICKETS },
         (struct cell_options){ .zones = seed % 4 < 2, .spread = seed % 2 == 0, .bursts = true });
 }
 
