@@ -603,6 +603,22 @@ void model_make_equalities(struct model *m, struct model_query *query)
     while (ways_of(query) > 30);
 }
 
+void model_make_join(struct model *m, struct model_query *query)
+{
+    *query = (struct model_query){ .name_space = "", .kind = "K" };
+    for (int wanted = model_pick(m, 4) ? 2 : 3; query->all_count < wanted;) {
+        struct model_value values[MODEL_VALUES + 1];
+        int property = model_pick(m, MODEL_PROPERTIES);
+        int count = values_of(&m->entities[model_pick(m, m->count)], property, values);
+        if (count > 0)
+            query->all[query->all_count++] =
+                (struct model_filter){ .property = property,
+                                       .op = '=',
+                                       .values = { values[model_pick(m, count)] },
+                                       .count = 1 };
+    }
+}
+
 bool model_reverse(struct model_query *query)
 {
     if (!query->kind || !sorts_by_all(query))

@@ -76,6 +76,8 @@ void model_make_similar(struct model *m, struct model_entity *entity);
 void model_make_query(struct model *m, struct model_query *query);
 /* A query with several equalities, which some entity satisfies. */
 void model_make_equalities(struct model *m, struct model_query *query);
+/* A query with only two or three equalities, each of which some entity satisfies. */
+void model_make_join(struct model *m, struct model_query *query);
 /* All results in order. Returns how many. *sorted_by: how many properties decide the order; among
  * results that agree in these, any order is right. */
 int model_answer(const struct model *m, const struct model_query *query, struct model_result *out,

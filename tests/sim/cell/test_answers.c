@@ -18,6 +18,7 @@ enum { SEEDS = 60, SEEDS_FOR_SHORTCUTS = 20, RUN_S = 20000 };
 enum {
     PHASES = 4,   /* Each has another share of deleted entities. */
     QUERIES = 12, /* A phase has so many. */
+    JOINS = 3,    /* So many are counted after each query. */
     RECENT_QUERIES = 4,
     INDEXES_KEPT = 4,
     SIDE_READERS = 3,
@@ -124,15 +125,13 @@ static void choose_query(struct reader *reader)
     }
     (pick(w, 2) ? model_make_equalities : model_make_query)(&w->model, &w->query);
     /* Most of the model's queries need a composite index, but these take other shortcuts. */
-    if (pick(w, 2)) {
-        struct model_query plain = { .name_space = w->query.name_space, .kind = w->query.kind };
-        int most = pick(w, 4);
-
-        for (int i = 0; i < w->query.all_count && plain.all_count < most; i++)
-            if (w->query.all[i].op == '=' || most == 1)
-                plain.all[plain.all_count++] = w->query.all[i];
-        w->query = plain;
-    }
+    if (pick(w, 3) == 0)
+        w->query = (struct model_query){ .name_space = w->query.name_space,
+                                         .kind = w->query.kind,
+                                         .all = { w->query.all[0] },
+                                         .all_count = pick(w, 2) && w->query.all_count > 0 };
+    else if (pick(w, 4) == 0)
+        model_make_join(&w->model, &w->query);
     reader->recent[reader->recent_count++ % RECENT_QUERIES] = w->query;
 }
 
@@ -185,6 +184,11 @@ static CH_WAITS void check_query(struct reader *reader)
     if (when == 1)
         read_beside_writers(reader);
     model_check_sums(w);
+    /* Only a long join crosses the ends of many pages, and a count of it costs little. */
+    for (int i = 0; i < JOINS; i++) {
+        model_make_join(&w->model, &w->query);
+        model_check_count(w);
+    }
     writers_pause(false);
     delete_some_indexes(w);
 }
