@@ -10,7 +10,8 @@
  * functions), cell_clients.c (who calls what when), cell_faults.c (what goes wrong), the tests in
  * test_*.c; and the loads, each with its model and its checks: cell_bank.c, cell_items.c,
  * cell_lists.c, cell_registers.c, cell_rows.c, cell_tasks.c, cell_indexes.c, cell_wide.c,
- * cell_databases.c, cell_hot_lists.c, cell_counters.c, cell_past.c. */
+ * cell_databases.c, cell_hot_lists.c, cell_counters.c, cell_past.c. answers.h has the parts of
+ * test_answers.c. */
 #ifndef CELL_H
 #define CELL_H
 

@@ -413,3 +413,26 @@ Test(sim, the_same_seed_gives_the_same_events_and_another_seed_others)
         cr_assert_neq(race(seed + 100), trace);
     }
 }
+
+/* Only a world that asks for it lowers a threshold. Its seeds then give many values, the usual one
+ * among them, and each seed always the same. */
+Test(sim, thresholds_are_drawn_from_the_seed)
+{
+    enum { LEAST = 4, USUAL = 1000, SEEDS = 200 };
+    bool seen[USUAL + 1] = { false };
+    int values = 0;
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct ch_sim *sim = ch_sim_new(seed);
+        struct ch_env *env = ch_sim_tester_env(sim);
+        cr_assert_eq(ch_sim_threshold(env, "rows", LEAST, USUAL), (size_t)USUAL);
+        ch_sim_draw_thresholds(sim);
+        size_t drawn = ch_sim_threshold(env, "rows", LEAST, USUAL);
+        cr_assert(drawn == USUAL || (drawn >= LEAST && drawn < 16 * LEAST), "%zu", drawn);
+        cr_assert_eq(ch_sim_threshold(env, "rows", LEAST, USUAL), drawn);
+        cr_assert_eq(ch_sim_threshold(env, "rows", LEAST, LEAST - 1), (size_t)LEAST - 1);
+        values += !seen[drawn];
+        seen[drawn] = true;
+        ch_sim_free(sim);
+    }
+    cr_assert(seen[USUAL] && seen[LEAST] && values > 20, "%d values", values);
+}
