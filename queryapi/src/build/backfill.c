@@ -4,6 +4,7 @@
 #include "base/backoff.h"
 #include "build.h"
 #include "chassis/event.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "checker/partial.h"
 #include "entity/rows.h"
@@ -88,6 +89,86 @@ struct base_status qry_backfills_offer(struct qry_request *request,
     return BASE_STATUS_OK;
 }
 
+/* ---- new databases ---- */
+
+/* The rows that a new database lacks (entity/rows.h). Index rows count even without an entity,
+ * because 1.3.0 leaves stale ones. The mark counts because a restore by 1.2.0 lets clients write
+ * before it brings its entities. */
+enum { NEW_RANGES = 3 };
+static void put_new_ranges(struct txn_range out[NEW_RANGES], struct base_arena *arena)
+{
+    out[0] = (struct txn_range){ .start = BASE_BYTES_LIT("C"), .end = BASE_BYTES_LIT("L") };
+    out[1] = (struct txn_range){ .start = BASE_BYTES_LIT("P"), .end = BASE_BYTES_LIT("Q") };
+    out[2] =
+        (struct txn_range){ .start = QRY_MARK_ROW, .end = qry_prefix_end(arena, QRY_MARK_ROW) };
+}
+
+/* A commit waits for this search, so it gives up among very many deleted rows. */
+static CH_WAITS struct base_status find_contents(struct qry_database d, uint64_t timestamp,
+                                                 enum qry_contents *contents)
+{
+    enum { PAGES_MAX = 16 };
+    struct txn_range ranges[NEW_RANGES];
+    size_t pages = 0;
+    put_new_ranges(ranges, d.arena);
+    *contents = QRY_CONTENTS_OCCUPIED;
+    for (size_t i = 0; i < NEW_RANGES; i++) {
+        struct txn_scan scan = {
+            .start = ranges[i].start, .end = ranges[i].end, .keys_only = true, .limit = 1
+        };
+        for (struct txn_page page = { .more = true }; page.more; txn_scan_advance(&scan, &page)) {
+            BASE_TRY(txn_scan(d.txn, d.name, timestamp, &scan, d.deadline, d.arena, &page));
+            if (page.count > 0 || (page.more && ++pages == PAGES_MAX))
+                return BASE_STATUS_OK;
+        }
+    }
+    *contents = QRY_CONTENTS_NONE;
+    return BASE_STATUS_OK;
+}
+
+bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions)
+{
+    return definitions->complete != (QRY_USERS | QRY_INNER_KEYS) && !definitions->filling &&
+           definitions->contents != QRY_CONTENTS_OCCUPIED &&
+           ch_cell_level(server->env) >= QRY_INNER_KEYS_LEVEL;
+}
+
+/* A damaged row must not keep clients from writing others, so a failure only means no. */
+bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions,
+                uint64_t timestamp)
+{
+    enum qry_contents contents;
+    if (!qry_may_be_new(request->server, definitions) ||
+        base_status_drop(find_contents(qry_database_of(request), timestamp, &contents)) != BASE_OK)
+        return false;
+    definitions->contents = contents;
+    if (contents == QRY_CONTENTS_NONE)
+        ch_sim_probe(request->server->env, "queryapi new database needs no backfill");
+    return contents == QRY_CONTENTS_NONE;
+}
+
+void qry_backfills_spare(struct txn_commit *commit, struct base_arena *arena)
+{
+    const struct qry_index users = { .id = QRY_USERS_INDEX, .state = QRY_INDEX_READY };
+    struct txn_range *ranges =
+        BASE_NEW_ARRAY(arena, struct txn_range, commit->read_range_count + NEW_RANGES);
+    struct txn_write *writes =
+        BASE_NEW_ARRAY(arena, struct txn_write, commit->write_count + BACKFILLS);
+    for (size_t i = 0; i < commit->read_range_count; i++)
+        ranges[i] = commit->read_ranges[i];
+    put_new_ranges(ranges + commit->read_range_count, arena);
+    commit->read_ranges = ranges;
+    commit->read_range_count += NEW_RANGES;
+    memcpy(writes, commit->writes, commit->write_count * sizeof(*writes));
+    writes[commit->write_count++] =
+        (struct txn_write){ .key = qry_version_key(), .value = QRY_VERSION_KEYS_READY };
+    writes[commit->write_count++] =
+        (struct txn_write){ .key.key = QRY_USERS_ROW,
+                            .value =
+                                ch_proto_bytes(arena, &qry_index_to_proto(&users, arena)->base) };
+    commit->writes = writes;
+}
+
 /* ---- queries ---- */
 
 /* *ready_at: a timestamp at which it is ready. */
@@ -124,8 +205,8 @@ static CH_WAITS struct base_status wait_for(struct qry_request *request, const s
     }
 }
 
-/* The backfill is not ready in the read's snapshot, whose definitions these are. A new database has
- * all rows nevertheless. That is verified for a read that cannot move, and for an empty database,
+/* The backfill is not ready in the read's snapshot, whose definitions these are. The database may
+ * have all rows nevertheless, if 1.4.0 began it. That is verified for a read that cannot move, and for an empty database,
  * which a backfill would create. */
 static CH_WAITS struct base_status catch_up(struct qry_request *request, struct qry_read *read,
                                             struct qry_definitions *definitions,

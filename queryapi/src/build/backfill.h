@@ -3,7 +3,8 @@
  * delete their rows.
  *
  * A backfill is built like an index over all kinds, once a database. A query that needs it starts
- * it, and so does a count of statistics that meets such a value.
+ * it, and so does a count of statistics that meets such a value. A database that gets its first
+ * entity at level 6 needs none: that commit also stores both backfills as ready.
  *
  * 1. A server that has not heard of the level yet sees the backfill in the definitions. So every
  *    commit after its start writes the rows, and when it is ready they are complete.
@@ -12,7 +13,9 @@
  * 3. A backup may be restored where 1.3.0 serves, which leaves the rows of inner keys incomplete
  *    and stale. So their backfill keeps its state in the version row, whose value 1.3.0 resets in
  *    every fill. And it ends by deleting the stale rows.
- * 4. A backfill pauses while a composite index is built. */
+ * 4. A backfill pauses while a composite index is built.
+ * 5. Only a commit that has the absence of all entities and index rows in its read set stores the
+ *    backfills as ready without running them. A fill replaces both states with those of its source. */
 #ifndef QUERYAPI_BACKFILL_H
 #define QUERYAPI_BACKFILL_H
 
@@ -39,6 +42,18 @@ struct base_status qry_backfills_offer(struct qry_request *request,
 struct base_status qry_backfills_need(struct qry_request *request, struct qry_read *read,
                                       unsigned extras, struct base_bytes name_space,
                                       struct base_bytes kind) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- for commits ---- */
+/* Whether a commit with these definitions must ask qry_is_new. */
+bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions);
+/* Whether the database has neither entities nor index rows at `timestamp`, and a backfill that is
+ * not ready. `definitions` are those of that snapshot. In doubt the answer is no. Ask before making
+ * the commit's index rows, because the server may hear of the feature level at any wait. */
+bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions,
+                uint64_t timestamp) CH_WAITS;
+/* Makes a commit to a new database store all backfills as ready. The commit has read the version
+ * row, at the timestamp of qry_is_new. Its ranges and writes are copied into `arena`. */
+void qry_backfills_spare(struct txn_commit *commit, struct base_arena *arena);
 
 /* ---- for builds ---- */
 bool qry_is_backfill(uint64_t id);

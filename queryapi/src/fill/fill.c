@@ -86,9 +86,11 @@ static CH_WAITS struct base_status try_begin(struct step *s)
     else if (*s->state.mark && !qry_mark_is_of(d.arena, s->state.mark, fill->work))
         return base_status_make(BASE_ALREADY_EXISTS, "Another restore or clone is writing %s.",
                                 qry_database_resource(d.arena, d.name));
+    /* The states of the backfills say nothing about the rows that the fill brings. */
     const struct txn_write writes[] = {
         { .key.key = QRY_MARK_ROW, .value = base_bytes_str(fill->mark) },
         { .key.key = QRY_VERSION_ROW, .value = QRY_VERSION_FILLING },
+        { .key.key = QRY_USERS_ROW, .is_delete = true },
     };
     fill->was_unowned = s->state.phase == QRY_UNOWNED;
     s->state.commit.stays_deleted = true;
@@ -97,7 +99,7 @@ static CH_WAITS struct base_status try_begin(struct step *s)
     if (s->state.phase == QRY_ABSENT)
         BASE_TRY(txn_ended_get(d.txn, d.name, s->state.read_at, d.deadline, d.arena, &ended));
     if (!ended.count)
-        return qry_database_write(d, s->state.commit, writes, 2);
+        return qry_database_write(d, s->state.commit, writes, 3);
     /* The source may use index ids that have ended in this generation. */
     BASE_TRY(qry_upkeep_replaces(d));
     s->state.commit.writes = writes;
@@ -200,13 +202,17 @@ static void last_add(struct qry_fill *fill, const struct txn_row *row)
                             .value = base_bytes_dup(arena, row->value) };
 }
 
+static CH_WAITS bool has_level(struct qry_cluster cluster, uint32_t level, struct base_arena *arena)
+{
+    return ch_cell_level(cluster.env) >= level || qry_cluster_has_level(cluster, level, arena);
+}
+
 /* The inner keys stay complete only where every server maintains them (build/backfill.h). */
 static CH_WAITS struct base_bytes version_for(struct qry_cluster cluster, struct base_bytes source,
                                               struct base_arena *arena)
 {
     bool complete = base_bytes_eq(source, QRY_VERSION_KEYS_READY) &&
-                    (ch_cell_level(cluster.env) >= QRY_INNER_KEYS_LEVEL ||
-                     qry_cluster_has_level(cluster, QRY_INNER_KEYS_LEVEL, arena));
+                    has_level(cluster, QRY_INNER_KEYS_LEVEL, arena);
     return complete ? source : QRY_VERSION_PLAIN;
 }
 
@@ -244,6 +250,9 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
         }
         if (base_bytes_eq(row.key, QRY_VERSION_ROW))
             row.value = version_for(fill->run->cluster, row.value, &page->arena);
+        if (base_bytes_eq(row.key, QRY_USERS_ROW) &&
+            !has_level(fill->run->cluster, QRY_USERS_LEVEL, &page->arena))
+            continue; /* a server of 1.1.0 neither loads this row nor indexes users */
         if (fill->change)
             BASE_TRY(fill->change(fill->self, resource, row.key, &row.value, &page->arena));
         if (fill->moves && row.key.data[0] == QRY_ROWS_ENTITY)

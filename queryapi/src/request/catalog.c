@@ -138,7 +138,7 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
         definitions->settings = (const qry_settings *)message;
         return BASE_STATUS_OK;
     }
-    if (base_bytes_eq(row->key, index_key(QRY_USERS_INDEX, &definitions->arena).key))
+    if (base_bytes_eq(row->key, QRY_USERS_ROW))
         return take_users(definitions, row);
     if (definitions->count == QRY_INDEXES_MAX)
         return base_status_make(BASE_DATA_LOSS, "more than %d indexes are stored", QRY_INDEXES_MAX);
@@ -243,6 +243,7 @@ bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t ti
     ch_time now = ch_now(request->server->env);
     HASH_FIND_STR(request->server->catalog.all, request->database, entry);
     bool may = !entry || entry->definitions->version > timestamp ||
+               entry->definitions->contents == QRY_CONTENTS_NONE ||
                (entry->definitions->inner_keys &&
                 entry->definitions->inner_keys->state == QRY_INDEX_BUILDING);
     for (size_t i = 0; !may && i < entry->definitions->count; i++)

@@ -17,6 +17,13 @@ struct qry_request;
 
 typedef Strata__Queryapi__V1__Settings qry_settings;
 
+/* What the commits that used a set of definitions have found in its database (qry_is_new). */
+enum qry_contents {
+    QRY_CONTENTS_UNKNOWN,  /* no commit has looked yet */
+    QRY_CONTENTS_NONE,     /* it was empty, so a commit is about to change the definitions */
+    QRY_CONTENTS_OCCUPIED, /* it was not known to be empty, and no commit looks again */
+};
+
 struct qry_definitions {
     size_t refs;
     uint64_t version; /* 0: the database has no definitions */
@@ -29,6 +36,7 @@ struct qry_definitions {
     const struct qry_index *users, *inner_keys;
     unsigned complete;            /* the extras whose backfill is ready */
     const qry_settings *settings; /* never NULL */
+    enum qry_contents contents;   /* the only field that changes after loading */
 };
 
 enum {

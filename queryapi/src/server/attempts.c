@@ -1,6 +1,7 @@
 /* attempts.c: see attempts.h. Start at qry_attempt_all, which is the only loop of retries. */
 #include "attempts.h"
 
+#include "build/backfill.h"
 #include "chassis/metrics.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"
@@ -172,6 +173,8 @@ static CH_WAITS outcome_t send(struct qry_committing *c, struct txn_guess *guess
         commit.read_ranges = reads->ranges;
         commit.read_range_count = reads->range_count;
     }
+    if (c->is_first)
+        qry_backfills_spare(&commit, request->arena);
     if (!c->hold)
         commit.idempotency_id = qry_commit_id(request->server->env, request->arena);
     c->locks = c->locks == QRY_LOCKS_TAKEN ? c->locks : QRY_LOCKS_OF_READS;
@@ -242,6 +245,8 @@ static CH_WAITS outcome_t try_read(struct qry_committing *c, enum qry_step step)
         return end(c, status);
     if (outdated)
         return end_outdated(c);
+    c->is_first = !c->happened_at && !c->request->scope.own &&
+                  qry_is_new(c->request, c->definitions, c->read_at);
     status = qry_writes_make(c);
     c->committed_at = c->happened_at ? c->happened_at : c->read_at;
     if (base_failed(status) || c->write_count == 0 || c->happened_at)
@@ -267,6 +272,7 @@ static bool guess_old(struct qry_committing *c, enum qry_guess_kind *kind)
     struct qry_guesses *guesses = &request->server->guesses;
     *kind = QRY_GUESS_KEPT;
     if (!is_small(c) || request->generation || c->definitions->settings->pessimistic ||
+        qry_may_be_new(request->server, c->definitions) ||
         !txn_may_guess(request->server->txn, request->database))
         return false;
     for (size_t i = 0; i < c->changes.count; i++)

@@ -160,7 +160,8 @@ struct base_status qry_state_has_rows(struct qry_database d, struct qry_state *s
     *has = false;
     for (struct txn_page page = { .more = true }; page.more && !*has;) {
         BASE_TRY(txn_scan_live(d.txn, d.name, state->read_at, &scan, d.deadline, d.arena, &page));
-        *has = page.count > 0 && !base_bytes_eq(page.rows[0].key, QRY_VERSION_ROW);
+        *has = page.count > 0 && !base_bytes_eq(page.rows[0].key, QRY_VERSION_ROW) &&
+               !base_bytes_eq(page.rows[0].key, QRY_USERS_ROW);
         txn_scan_advance(&scan, &page);
     }
     return BASE_STATUS_OK;

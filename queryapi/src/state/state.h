@@ -13,6 +13,8 @@
 /* These rows have no group, so each shard of the database has them. */
 #define QRY_VERSION_ROW BASE_BYTES_LIT("MV")
 #define QRY_SETTINGS_ROW BASE_BYTES_LIT("MW")
+/* The state of the backfill of users is the definition with the id QRY_USERS_INDEX. */
+#define QRY_USERS_ROW BASE_BYTES_LIT("MX\xff\xff\xff\xff\xff\xff\xff\xff")
 #define QRY_DEFINITIONS_END BASE_BYTES_LIT("MY")
 #define QRY_VERSION_PLAIN BASE_BYTES_LIT("1")
 #define QRY_VERSION_FILLING BASE_BYTES_LIT("filling")
@@ -30,8 +32,9 @@ struct base_status qry_state_read_own(struct qry_database database, const char *
 /* The mark that makes `operation` the owner of a fill in order to abandon it. It begins as `mark`
  * does, so the fill can still be resumed, unless 1.2.0 has marked it. */
 const char *qry_mark_abandoned(struct base_arena *arena, const char *mark, const char *operation);
-/* Whether the range has a row other than the version. It joins the state's read set, in place of
- * any earlier range. */
+/* Whether the range has a row other than the version and the state of the backfill of users. A
+ * database keeps those two when its last entity is deleted. The range joins the state's read set,
+ * in place of any earlier range. */
 struct base_status qry_state_has_rows(struct qry_database database, struct qry_state *state,
                                       struct txn_range range, bool *has) CH_WAITS BASE_MUST_CHECK;
 /* Commits under a fresh id. */

@@ -316,11 +316,11 @@ static CH_WAITS qry_operation *clone_half(struct bed *t)
     return o;
 }
 
-/* It has two rows for each entity, and the settings with their version. */
+/* It has two rows for each entity, the settings with their version, and the state of the backfill of users. */
 static CH_WAITS void clone_check(struct bed *t, const qry_operation *o)
 {
     ends_with(t, o, "\"tags\":{\"k\":\"v\"}");
-    cr_assert_eq(cloned_rows(t), 2 * ALL + 2, "%zu", cloned_rows(t));
+    cr_assert_eq(cloned_rows(t), 2 * ALL + 3, "%zu", cloned_rows(t));
 }
 
 static CH_WAITS struct txn_row first_cloned(struct bed *t, struct txn_client *txn)

@@ -59,7 +59,7 @@ static CH_WAITS void delete_index(struct bed *t)
 {
     bed_call(t, DELETE_INDEX, "{'id':'1'}");
     pass(t, 5 * CH_S);
-    cr_assert_eq(double_count(&t->store, "p/", BASE_BYTES_LIT("MX")), 0);
+    cr_assert_eq(double_count(&t->store, "p/", BASE_BYTES_LIT("MX\0")), 0);
 }
 
 /* Returns the rows that it has read. */
