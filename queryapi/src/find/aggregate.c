@@ -154,7 +154,8 @@ static bool add_suffix(struct total *total, const struct qry_plan *plan, struct 
 /* Takes the results that follow the last one straight from its page, without making their ranks. */
 static struct base_status add_plain_rows(struct aggregating *a, int64_t most)
 {
-    if (a->query.conjunction_count != 1 || a->query.distinct || a->query.trailing_count > 0)
+    if (a->query.conjunction_count != 1 || a->query.distinct || a->query.trailing_count > 0 ||
+        a->results.pending.count > 0) /* then the walk may stand beyond the last result */
         return BASE_STATUS_OK;
     struct qry_walk *walk = &a->results.parts->walk;
     const struct txn_row *rows;
@@ -255,10 +256,10 @@ static CH_WAITS struct base_status run(struct aggregating *a)
     int64_t rows = a->query.limit >= 0 && a->query.limit < most ? a->query.limit : most;
     size_t page = rows > 100000 ? 0 : (size_t)rows + (size_t)a->query.offset + 1;
     ch_time left = request->deadline - ch_now(request->server->env);
-    struct base_status status =
-        qry_results_open(&a->results, request, &a->read, &a->explained->missing, &a->query,
-                         a->explained->plan_only ? QRY_USE_PLAN : QRY_USE_RANKS, page,
-                         request->deadline - left / SPARE_DIVISOR);
+    struct base_status status = qry_results_open(
+        &a->results, request, &a->read, &a->explained->missing, &a->query,
+        a->explained->plan_only ? QRY_USE_PLAN : QRY_USE_RANKS, page,
+        (size_t)rows + (size_t)a->query.offset, request->deadline - left / SPARE_DIVISOR);
     if (!base_failed(status))
         find_orders(a);
     if (!base_failed(status) && !a->explained->plan_only)

@@ -209,7 +209,7 @@ struct base_status qry_run_nearest(struct qry_request *request, struct qry_read 
     BASE_TRY(check(&s));
     struct base_status status =
         qry_results_open(&results, request, read, &explained->missing, query, QRY_USE_RANKS,
-                         PORTION, request->deadline - left / SPARE_DIVISOR);
+                         PORTION, SIZE_MAX, request->deadline - left / SPARE_DIVISOR);
     if (!base_failed(status))
         status = search(&s, &results);
     qry_explain_close(explained, &results);

@@ -1,20 +1,20 @@
-/* results.c: see results.h.
- *
- * An entity can have several ranks: with `tag IN ['a', 'b'] ORDER BY tag`, one with both tags
- * stands at 'a' and at 'b'. It is a result at the first. Where the index rows do not tell which
- * that is (position.h), the entity is read and matched with the whole query (match.h). */
+/* results.c: see results.h. */
 #include "results.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "build/backfill.h"
 #include "chassis/sim.h"
 #include "declared.h"
 #include "entity/rows.h"
 #include "output.h"
-#include "query/match.h"
 
-enum { AHEAD_MAX = 300 };
+enum {
+    AHEAD_MAX = 300,
+    /* With distinct_on, the walks jump over the rest of a group that has more ranks than this. */
+    FOLLOWERS_MAX = 4,
+};
 
 /* ---- opening ---- */
 
@@ -128,13 +128,14 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
 struct base_status qry_results_open(struct qry_results *r, struct qry_request *request,
                                     struct qry_read *read, struct qry_missing *missing,
                                     struct qry_query *query, enum qry_use use, size_t page,
-                                    ch_time until)
+                                    size_t wanted, ch_time until)
 {
     struct qry_index lacking;
-    *r = (struct qry_results){ request, read, missing, query, .until = until };
+    *r = (struct qry_results){ request,       read, missing, query, .wanted = MAX(wanted, 1),
+                               .until = until };
     qry_missing_reset(missing, request);
     /* With distinct_on, the next rank depends on whether this one is a result. */
-    r->ahead.most = query->distinct ? 1 : page > 0 && page < AHEAD_MAX ? page : AHEAD_MAX;
+    r->ahead.most = query->distinct ? 1 : MIN(r->wanted, AHEAD_MAX);
     if (query->extras)
         BASE_TRY(qry_backfills_need(request, read, query->extras, query->name_space, query->kind));
     /* Built-in indexes answer in any snapshot, so a direct scan of one needs no definitions. */
@@ -166,6 +167,7 @@ void qry_results_close(struct qry_results *r)
     free(r->parts);
     r->parts = NULL;
     base_buf_free(&r->rank);
+    base_arena_free(&r->pending.arena);
     base_arena_free(&r->ahead.arena);
     base_arena_free(&r->ahead.entity_arena);
     base_buf_free(&r->ahead.tail);
@@ -298,34 +300,6 @@ static bool take_least(struct qry_results *r, enum qry_first *first)
     return least.len > 0;
 }
 
-/* ---- one of several rows ---- */
-
-static CH_WAITS struct base_status read_and_match(struct qry_results *r, struct qry_request *own,
-                                                  bool *first)
-{
-    struct base_bytes rank = base_buf_bytes(&r->rank);
-    struct qry_stored stored;
-    qry_entity *entity;
-    size_t got;
-    r->entities_read++;
-    BASE_TRY(qry_output_read(own, r->read, r->query, &rank, 1, &stored, &got));
-    BASE_TRY(qry_stored_entity(&stored, own->arena, &entity));
-    *first =
-        qry_match_is_first(r->query, entity, qry_users_are_indexed(own->server), rank, own->arena);
-    return BASE_STATUS_OK;
-}
-
-/* A search may read any number of entities for this. So none stays in the request's arena. */
-static CH_WAITS struct base_status find_out_first(struct qry_results *r, bool *first)
-{
-    struct base_arena arena = { 0 };
-    struct qry_request own = *r->request;
-    own.arena = &arena;
-    struct base_status status = read_and_match(r, &own, first);
-    base_arena_free(&arena);
-    return status;
-}
-
 /* ---- distinct_on ---- */
 
 /* The part of a rank that the distinct properties make up. */
@@ -342,8 +316,12 @@ static struct base_bytes group_of(const struct qry_query *q, struct base_bytes r
 /* Leaves the group of the last result. */
 static void skip_group(struct qry_results *r)
 {
-    struct qry_cursor place = { QRY_AFTER_GROUP, base_buf_bytes(&r->rank) };
+    struct qry_cursor place = { QRY_AFTER_GROUP, r->taken.rank };
     struct base_bytes group = group_of(r->query, place.rank);
+    r->ahead.tails.end = 0;
+    for (; !qry_pending_is_empty(&r->pending); r->pending.at++)
+        if (!r->pending.items[r->pending.at].follows_in_group)
+            return; /* the walks are in a later group already */
     for (size_t i = 0; i < r->query->conjunction_count; i++) {
         struct qry_part *part = &r->parts[i];
         if (part->ended ||
@@ -378,18 +356,91 @@ static CH_WAITS struct base_status merge(struct qry_results *r, enum qry_first *
                                                                          : QRY_DAMAGED;
 }
 
-/* Moves r->rank to the next one. */
-static CH_WAITS struct base_status next_rank(struct qry_results *r, bool *found)
+/* The last rank that was merged, valid until the next merge. */
+static struct qry_ranked merged(const struct qry_results *r, enum qry_first first)
 {
-    for (*found = false; !*found;) {
+    return (struct qry_ranked){ .rank = base_buf_bytes(&r->rank),
+                                .plan = r->last->walk.plan,
+                                .row_value = qry_walk_row_value(&r->last->walk),
+                                .first = first };
+}
+
+/* Merges like `merge`, but makes a walk pause where it would fetch a page. Once one has paused, it
+ * finds nothing, because each further merge would name that walk's place in the request's arena. */
+static CH_WAITS struct base_status merge_fetched(struct qry_results *r, enum qry_first *first,
+                                                 bool *found)
+{
+    struct qry_part *end = r->parts + r->query->conjunction_count;
+    *found = false;
+    for (struct qry_part *part = r->parts; part < end; part++)
+        if (part->walk.paused)
+            return BASE_STATUS_OK;
+    for (struct qry_part *part = r->parts; part < end; part++)
+        part->walk.until = ch_now(r->request->server->env);
+    struct base_status status = merge(r, first, found);
+    for (struct qry_part *part = r->parts; part < end; part++)
+        part->walk.until = r->until;
+    return status;
+}
+
+/* How many entities may be read beyond those that the results are sure to need. Without any, the
+ * last wanted result would cost a request for each rank that is rejected before it. But a
+ * read-write transaction conflicts with the writers of all that it reads. */
+static size_t spare_reads(const struct qry_results *r)
+{
+    return qry_read_is_recorded(r->read) ? 0 : r->rejected;
+}
+
+/* Adds the ranks behind the only pending one. It searches only for ranks that the caller needs even
+ * if all before them are results, and takes further ones from the pages at hand. With distinct_on,
+ * the next rank that is needed depends on whether this one is a result. */
+static CH_WAITS struct base_status add_pending(struct qry_results *r, size_t wanted)
+{
+    struct qry_pending *pending = &r->pending;
+    bool distinct = r->query->distinct;
+    size_t groups = 1, followers = 0, spare = spare_reads(r);
+    while (pending->count < QRY_PENDING_MAX && groups < MIN(wanted, QRY_PENDING_MAX) + spare &&
+           followers < FOLLOWERS_MAX + spare) {
         enum qry_first first;
-        BASE_TRY(merge(r, &first, found));
-        if (!*found)
+        bool found;
+        BASE_TRY(!distinct && groups < wanted ? merge(r, &first, &found)
+                                              : merge_fetched(r, &first, &found));
+        if (!found)
             break;
-        if (first == QRY_MAYBE_FIRST)
-            BASE_TRY(find_out_first(r, found));
+        struct qry_ranked next = merged(r, first);
+        struct base_bytes before = pending->items[pending->count - 1].rank;
+        next.follows_in_group =
+            distinct && base_bytes_starts_with(next.rank, group_of(r->query, before));
+        followers = next.follows_in_group ? followers + 1 : 0;
+        groups += !next.follows_in_group;
+        qry_pending_add(pending, next);
     }
+    r->paused = false; /* if the time is up, it pauses again when these are taken */
     return BASE_STATUS_OK;
+}
+
+/* Moves r->taken to the next rank. The caller takes at most `wanted` ranks, with this one. */
+static CH_WAITS struct base_status next_rank(struct qry_results *r, size_t wanted, bool *found)
+{
+    struct qry_pending *pending = &r->pending;
+    for (r->rejected = 0;; r->rejected++) {
+        if (qry_pending_is_empty(pending)) {
+            enum qry_first first;
+            BASE_TRY(merge(r, &first, found));
+            r->taken = *found ? merged(r, first) : (struct qry_ranked){ 0 };
+            if (!*found || first == QRY_FIRST)
+                return BASE_STATUS_OK;
+            qry_pending_add(pending, r->taken);
+            BASE_TRY(add_pending(r, wanted));
+        }
+        if (pending->items[pending->at].first == QRY_MAYBE_FIRST)
+            BASE_TRY(qry_pending_decide(pending, r->request, r->read, spare_reads(r),
+                                        &r->entities_read));
+        r->taken = pending->items[pending->at++];
+        *found = r->taken.first == QRY_FIRST;
+        if (*found)
+            return BASE_STATUS_OK;
+    }
 }
 
 /* ---- trailing orders ---- */
@@ -402,9 +453,9 @@ static CH_WAITS struct base_status merge_ahead(struct qry_results *r)
     ahead->stored = BASE_NEW_ARRAY(&ahead->arena, struct qry_stored, ahead->most);
     ahead->count = ahead->read = ahead->used = 0;
     for (bool found = true; found && ahead->count < ahead->most;) {
-        BASE_TRY(next_rank(r, &found));
+        BASE_TRY(next_rank(r, ahead->most - ahead->count, &found));
         if (found)
-            ahead->ranks[ahead->count++] = base_bytes_dup(&ahead->arena, base_buf_bytes(&r->rank));
+            ahead->ranks[ahead->count++] = base_bytes_dup(&ahead->arena, r->taken.rank);
     }
     r->paused = r->paused && ahead->count == 0; /* else it pauses again when these are used */
     return BASE_STATUS_OK;
@@ -453,16 +504,15 @@ static CH_WAITS struct base_status next_tail(struct qry_results *r, bool *found)
 
 static struct base_bytes last_rank(const struct qry_results *r)
 {
-    return r->ahead.used > 0 ? r->ahead.ranks[r->ahead.used - 1] : base_buf_bytes(&r->rank);
+    return r->ahead.used > 0 ? r->ahead.ranks[r->ahead.used - 1] : r->taken.rank;
 }
 
 struct base_status qry_results_next(struct qry_results *r, struct base_bytes *rank, bool *found)
 {
-    if (r->query->distinct && r->rank.len > 0) {
+    if (r->query->distinct && r->taken.rank.len > 0)
         skip_group(r);
-        r->ahead.tails.end = 0;
-    }
-    BASE_TRY(r->query->trailing_count > 0 ? next_tail(r, found) : next_rank(r, found));
+    BASE_TRY(r->query->trailing_count > 0 ? next_tail(r, found) : next_rank(r, r->wanted, found));
+    r->wanted -= *found && r->wanted > 1;
     *rank = last_rank(r);
     return BASE_STATUS_OK;
 }
@@ -484,7 +534,7 @@ struct qry_cursor qry_results_after(const struct qry_results *r, struct base_are
 
 bool qry_results_have_several(const struct qry_results *r, size_t order)
 {
-    return qry_row_has_several(r->last->walk.plan, qry_walk_row_value(&r->last->walk), order);
+    return qry_row_has_several(r->taken.plan, r->taken.row_value, order);
 }
 
 struct qry_cursor qry_results_place(const struct qry_results *r)
@@ -500,7 +550,8 @@ struct qry_cursor qry_results_place(const struct qry_results *r)
 bool qry_results_at_end(const struct qry_results *r)
 {
     const struct qry_ahead *ahead = &r->ahead;
-    bool end = !r->paused && ahead->used == ahead->count && ahead->tails.at >= ahead->tails.end;
+    bool end = !r->paused && qry_pending_is_empty(&r->pending) && ahead->used == ahead->count &&
+               ahead->tails.at >= ahead->tails.end;
     for (size_t i = 0; end && i < r->query->conjunction_count; i++)
         end = r->parts[i].ended || (!r->parts[i].ready && qry_walk_at_end(&r->parts[i].walk));
     return end;

@@ -5,6 +5,7 @@
 #define QUERYAPI_RESULTS_H
 
 #include "entity/stored.h"
+#include "pending.h"
 #include "query/tails.h"
 #include "sorter.h"
 
@@ -28,7 +29,7 @@ struct qry_ahead { /* with trailing orders: ranks that are merged before their e
 enum qry_use {
     QRY_USE_PLAN, /* it asks for none */
     QRY_USE_RANKS,
-    QRY_USE_ENTITIES, /* it reads the entities of the first `page` results */
+    QRY_USE_ENTITIES, /* it reads the entities of the results that it wants */
 };
 struct qry_results {
     struct qry_request *request;
@@ -39,6 +40,11 @@ struct qry_results {
     struct qry_part *parts; /* query->conjunction_count */
     struct base_buf rank;   /* the last that was merged */
     struct qry_part *last;  /* that found it */
+    /* The last rank that proved to be its entity's first. Its rank is empty if none was found. */
+    struct qry_ranked taken;
+    struct qry_pending pending;
+    size_t wanted;   /* the results that the caller may still take, but at least 1 */
+    size_t rejected; /* the pending ranks since `taken`, which were no results */
     struct qry_cursor start, end;
     struct qry_ahead ahead;
     ch_time until;
@@ -48,12 +54,13 @@ struct qry_results {
 };
 
 /* Plans the query, with the indexes that are complete in the read's snapshot. Asks for `page` rows
- * at first (0: a long walk). `until`: when to pause; 0: never. Close the results in any case, and
- * then give their outcome to qry_missing_settle. */
+ * at first (0: a long walk). The caller takes at most `wanted` results, which bounds the entities
+ * that are read ahead. `until`: when to pause; 0: never. Close the results in any case, and then
+ * give their outcome to qry_missing_settle. */
 struct base_status qry_results_open(struct qry_results *results, struct qry_request *request,
                                     struct qry_read *read, struct qry_missing *missing,
                                     struct qry_query *query, enum qry_use use, size_t page,
-                                    ch_time until) CH_WAITS BASE_MUST_CHECK;
+                                    size_t wanted, ch_time until) CH_WAITS BASE_MUST_CHECK;
 void qry_results_close(struct qry_results *results) CH_WAITS;
 /* The next result's rank (cursor.h), valid until the next call. *found false: there is none, or the
  * search has paused. */

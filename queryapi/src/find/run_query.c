@@ -166,7 +166,7 @@ static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_ex
                                             : QRY_USE_RANKS;
     struct base_status status =
         qry_results_open(&r->results, r->request, &r->read, &explained->missing, &r->query, use,
-                         page ? page : 1, until);
+                         page ? page : 1, page, until);
     if (!base_failed(status) && !explained->plan_only)
         status = fill_batch(r);
     qry_explain_close(explained, &r->results);

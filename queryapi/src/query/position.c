@@ -214,26 +214,77 @@ bool qry_row_has_several(const struct qry_plan *plan, struct base_bytes row_valu
            (neighbours.has_previous || neighbours.has_next);
 }
 
+/* Whether the conjunction may allow the order's property a value before `bound` in the order's
+ * direction, or with `inclusive` that value itself. */
+static bool may_allow_before(const struct qry_conjunction *c, const struct qry_order *order,
+                             struct base_bytes bound, bool inclusive)
+{
+    const struct qry_range *range = qry_range_of(c, order->property);
+    const struct qry_bound *first;
+    struct base_bytes fixed;
+    if (!qry_fixed_value(c, order->property, order->descending, &fixed))
+        return !range || !before_range(range, bound, order->descending, &first);
+    int side = order->descending ? base_bytes_cmp(bound, fixed) : base_bytes_cmp(fixed, bound);
+    return side < 0 || (side == 0 && inclusive);
+}
+
+static bool any_may_allow_before(const struct qry_query *q, size_t order, struct base_bytes bound,
+                                 bool inclusive)
+{
+    for (size_t i = 0; i < q->conjunction_count; i++)
+        if (may_allow_before(&q->conjunctions[i], &q->orders[order], bound, inclusive))
+            return true;
+    return false;
+}
+
+/* Whether an entity that satisfies `own`, and has this value of the query's only order, satisfies
+ * `other` with that value. The row proves nothing else about the entity, so the two conjunctions
+ * may differ only in their ranges of that property. */
+static bool is_found_by(const struct qry_query *q, const struct qry_conjunction *own,
+                        const struct qry_conjunction *other, struct base_bytes value)
+{
+    const struct qry_range *range = qry_range_of(other, q->orders[0].property);
+    bool found = q->order_count == 1 && range && other->range_count == 1 &&
+                 qry_range_has(range, value) && base_bytes_eq(own->ancestor, other->ancestor) &&
+                 own->equal_count == other->equal_count;
+    for (size_t i = 0; found && i < own->equal_count; i++)
+        found = base_bytes_eq(own->equals[i].property, other->equals[i].property) &&
+                base_bytes_eq(own->equals[i].value, other->equals[i].value);
+    return found;
+}
+
+/* An earlier position needs an earlier value of some order that is not projected. The row names the
+ * nearest such value. Of those beyond it, the row tells nothing. */
+static enum qry_first judge_order(const struct qry_plan *plan, struct base_bytes row_value,
+                                  size_t i)
+{
+    const struct qry_query *q = plan->query;
+    const struct qry_component *component = &plan->components[i];
+    bool descending = q->orders[i].descending;
+    struct qry_neighbours neighbours;
+    if (component->fixed)
+        return any_may_allow_before(q, i, component->value, false) ? QRY_MAYBE_FIRST : QRY_FIRST;
+    if (!neighbours_of(plan, row_value, i, &neighbours) ||
+        !(descending ? neighbours.has_next : neighbours.has_previous))
+        return QRY_FIRST;
+    struct base_bytes value = descending ? neighbours.next : neighbours.previous;
+    if (!component->range || qry_range_has(component->range, value))
+        return QRY_NOT_FIRST;
+    for (size_t k = 0; k < q->conjunction_count; k++)
+        if (is_found_by(q, plan->conjunction, &q->conjunctions[k], value))
+            return QRY_NOT_FIRST;
+    return any_may_allow_before(q, i, value, true) ? QRY_MAYBE_FIRST : QRY_FIRST;
+}
+
 enum qry_first qry_row_is_first(const struct qry_plan *plan, struct base_bytes row_value)
 {
     const struct qry_query *q = plan->query;
-    bool single = q->conjunction_count == 1, some_fixed = plan->suffix_count < q->order_count;
-    enum qry_first first = !single && some_fixed ? QRY_MAYBE_FIRST : QRY_FIRST;
-    if (row_value.len == 0 || q->order_count == 0)
-        return QRY_FIRST;
-    for (size_t i = 0; i < q->order_count; i++) {
-        const struct qry_range *range = plan->components[i].range;
-        struct qry_neighbours neighbours;
-        if (q->orders[i].output || !neighbours_of(plan, row_value, i, &neighbours))
-            continue;
-        bool descending = q->orders[i].descending;
-        bool before = descending ? neighbours.has_next : neighbours.has_previous;
-        struct base_bytes value = descending ? neighbours.next : neighbours.previous;
-        if (before && (!range || qry_range_has(range, value)))
-            return QRY_NOT_FIRST;
-        if ((before && in_gap(range, value)) ||
-            (!single && (neighbours.has_next || neighbours.has_previous)))
-            first = QRY_MAYBE_FIRST;
+    enum qry_first first = QRY_FIRST;
+    for (size_t i = 0; row_value.len > 0 && i < q->order_count; i++) {
+        enum qry_first one = q->orders[i].output ? QRY_FIRST : judge_order(plan, row_value, i);
+        if (one == QRY_NOT_FIRST)
+            return one;
+        first = one == QRY_MAYBE_FIRST ? one : first;
     }
     return first;
 }

@@ -27,8 +27,9 @@ bool qry_row_check(const struct qry_plan *plan, struct base_bytes suffix, bool *
                    struct qry_edge *edge) BASE_MUST_CHECK;
 
 /* An entity with several values of a property has several rows, but is one result: at the first of
- * them. A row's value tells its neighbours (entries.h). That is enough unless the neighbour is
- * excluded by !=, or another conjunction may put the entity elsewhere. */
+ * them. A row's value tells its neighbours (entries.h). That is enough unless the query excludes
+ * the earlier neighbour and allows values before it, as != does, or unless a conjunction that asks
+ * for other equalities may put the entity earlier. */
 enum qry_first { QRY_NOT_FIRST, QRY_FIRST, QRY_MAYBE_FIRST };
 enum qry_first qry_row_is_first(const struct qry_plan *plan, struct base_bytes row_value);
 /* Whether the row's entity has several values for one of the query's orders. */

@@ -21,6 +21,13 @@ struct qry_read {
     size_t rows_scanned;    /* of all pages */
 };
 
+/* Whether it belongs to a read-write transaction, which conflicts with the writers of what it has
+ * read. */
+static inline bool qry_read_is_recorded(const struct qry_read *read)
+{
+    return read->in_transaction && !read->hold.read_only;
+}
+
 /* Checks the options (NULL: a strong read). After success, end with qry_read_finish. */
 struct base_status qry_read_open(struct qry_request *request, const qry_read_options *options,
                                  struct qry_read *read) CH_WAITS BASE_MUST_CHECK;

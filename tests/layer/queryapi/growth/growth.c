@@ -223,8 +223,7 @@ static bool is_bounded(const char *name, const char *what, enum growth growth, s
                        struct cost large)
 {
     enum { PAGE_ROUNDS_MIN = 20 };
-    bool bounded = growth == UNPAGED ||
-                   large.of[REQUESTS] + large.of[COMMITS] <= 10 * ROUNDS / PAGE_ROUNDS_MIN;
+    bool bounded = large.of[REQUESTS] + large.of[COMMITS] <= 10 * ROUNDS / PAGE_ROUNDS_MIN;
     for (int i = 0; i < MEASURES; i++)
         bounded &= large.of[i] <=
                    small.of[i] * (growth == FLAT ? FLAT_FACTOR : LINEAR_FACTOR) + measures[i].slack;

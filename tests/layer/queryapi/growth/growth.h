@@ -16,8 +16,7 @@
 
 enum growth {
     FLAT,
-    LINEAR,  /* at most; a comment says why, unless the answer grows too */
-    UNPAGED, /* linear, with up to a few requests for each result; a comment says why */
+    LINEAR, /* at most; a comment says why, unless the answer grows too */
 };
 
 struct request {

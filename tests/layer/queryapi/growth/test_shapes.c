@@ -165,9 +165,9 @@ SHAPE(arrays, PUT(A("$(i)"), HAS("tags", ARRAY(INTEGER("1") INTEGER("$(i)") INTE
     { ORDER("tags"), "$(a) .. $(z) ($(n))", LINEAR },
     { SELECT("DISTINCT tags FROM A LIMIT 4"), "$(a) $(a) $(a) $(a+1)" },
     { TOTAL("COUNT(*) FROM A WHERE tags >= $(z)"), "2" },
-    /* With several ranges, only the entity tells which of its rows is the first. */
-    { WHERE("tags != 1"), "$(a) .. $(z) ($(n))", UNPAGED },
-    { WHERE("tags < $(m) OR tags > $(m)"), "$(a) .. $(z) ($(n))", UNPAGED },
+    /* With several ranges, often only the entity tells which of its rows is the first. */
+    { WHERE("tags != 1"), "$(a) .. $(z) ($(n))", LINEAR },
+    { WHERE("tags < $(m) OR tags > $(m)"), "$(a) .. $(z) ($(n))", LINEAR },
 })
 
 SHAPE(entity_values,
