@@ -180,7 +180,8 @@ void qry_candidates_open(struct qry_candidates *c, struct qry_request *request,
     for (size_t i = 0; i < sources->count; i++)
         open_source(c, &c->sources[i], sources->plans[i], PAGE_ROWS);
     if (sources->count == 1 && plan->query->conjunction_count == 1)
-        c->sources[0].walk.mapping = qry_output_mapping(request, read, sources->plans[0]);
+        c->sources[0].walk.mapping =
+            qry_output_mapping(request, read, sources->plans[0], c->sources[0].walk.page);
 }
 
 void qry_candidates_close(struct qry_candidates *c)

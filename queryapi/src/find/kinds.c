@@ -14,6 +14,9 @@
 #include "request/skip_scan.h"
 
 enum { DEFAULT_NAMESPACE_ID = 1, NAMES_MAX = 2, PAGE_ROWS = 4000 };
+enum { LOOK_PAGES = 4, LOOK_ROWS = 64 }; /* to learn whether the limit has cut the answers */
+
+#define HIDDEN BASE_BYTES_LIT("__") /* kinds and properties begin so */
 
 static const struct about {
     const char *kind;
@@ -36,8 +39,10 @@ struct listing {
     bool own; /* the row at hand is of an entity of the service's */
     struct qry_cursor start, end;
     qry_batch *batch;
-    size_t bytes;  /* of its results, about */
-    size_t wanted; /* further names, about */
+    size_t bytes;      /* of its results, about */
+    size_t wanted;     /* further names, about */
+    bool full;         /* the batch has reached the query's limit, so the search only looks ahead */
+    size_t look_pages; /* that it may still read then */
     /* The rows that were read last, of which yield.rows are passed: */
     struct base_arena page_arena;
     struct txn_page page;
@@ -66,9 +71,11 @@ static CH_WAITS struct base_status read_page(struct listing *l, struct base_byte
     struct base_arena arena = { 0 };
     size_t for_wanted = l->wanted * (l->yield.rows + 1) / (l->yield.seeks + 1);
     size_t limit = MIN(qry_yield_limit(l->yield, 0), MIN(for_wanted + 1, PAGE_ROWS));
+    if (l->full) /* the next row mostly tells, so these pages grow from one row to LOOK_ROWS */
+        limit = (size_t)LOOK_ROWS >> 2 * l->look_pages;
     struct txn_scan scan = { base_bytes_cmp(from, l->page.next) > 0 ? from : l->page.next,
                              qry_prefix_end(&arena, base_buf_bytes(&l->prefix)), .keys_only = true,
-                             .limit = l->read->in_transaction ? 1 : limit };
+                             .limit = l->read->in_transaction && !l->full ? 1 : limit };
     struct base_status status = BASE_STATUS_OK;
     l->page = (struct txn_page){ 0 };
     l->yield = (struct qry_yield){ 0 };
@@ -80,7 +87,7 @@ static CH_WAITS struct base_status read_page(struct listing *l, struct base_byte
 }
 
 /* The first row at or after `from`, if it has the prefix. It lasts until the next call, whose
- * `from` must not want an earlier row. */
+ * `from` must not want an earlier row. *found false with l->page.more: l->look_pages are used up. */
 static CH_WAITS struct base_status seek(struct listing *l, struct base_bytes from,
                                         struct base_bytes prefix, struct base_bytes *key,
                                         bool *found)
@@ -94,8 +101,9 @@ static CH_WAITS struct base_status seek(struct listing *l, struct base_bytes fro
             l->yield.seeks += *found;
             return BASE_STATUS_OK;
         }
-        if (!l->page.more)
+        if (!l->page.more || (l->full && l->look_pages == 0))
             return BASE_STATUS_OK;
+        l->look_pages -= l->full;
         BASE_TRY(read_page(l, from));
     }
 }
@@ -232,9 +240,18 @@ static CH_WAITS struct base_status add_answer(struct listing *l, qry_key *key,
 static bool is_hidden(const struct listing *l)
 {
     for (size_t i = 0; l->about->in_namespace && i < l->about->names; i++)
-        if (base_bytes_starts_with(l->names[i], BASE_BYTES_LIT("__")))
+        if (base_bytes_starts_with(l->names[i], HIDDEN))
             return true;
     return l->own;
+}
+
+/* Statistics have a dozen kinds, which would take a request each. */
+static void pass_hidden_kinds(struct listing *l)
+{
+    if (!l->about->in_namespace || !base_bytes_starts_with(l->names[0], HIDDEN))
+        return;
+    base_buf_set(&l->from, base_buf_bytes(&l->prefix));
+    base_buf_put_bytes(&l->from, qry_prefix_end(l->request->arena, HIDDEN));
 }
 
 /* Whether a key is among those that the query asks for. *beyond: it is behind all of them. */
@@ -272,6 +289,35 @@ static void begin_at(struct listing *l, struct base_bytes path)
     base_buf_free(&from);
 }
 
+/* Moves to the next name that the query asks for. *answer is its key and `path` its path. NULL: the
+ * search has found none, and *ended says whether there is none. */
+static CH_WAITS struct base_status next_name(struct listing *l, qry_key **answer,
+                                             struct base_buf *path, bool *ended)
+{
+    for (*answer = NULL, *ended = false; !*ended;) {
+        struct base_bytes row;
+        bool found;
+        BASE_TRY(seek(l, base_buf_bytes(&l->from), base_buf_bytes(&l->prefix), &row, &found));
+        if (!found) {
+            *ended = !l->page.more;
+            break;
+        }
+        if (!take_names(l, row))
+            return QRY_DAMAGED;
+        pass_hidden_kinds(l);
+        if (is_hidden(l))
+            continue;
+        qry_key *key = key_of(l);
+        base_buf_clear(path);
+        qry_put_path(path, key);
+        if (is_wanted(l, base_buf_bytes(path), ended)) {
+            *answer = key;
+            break;
+        }
+    }
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status list(struct listing *l)
 {
     const struct qry_query *q = l->query;
@@ -279,39 +325,32 @@ static CH_WAITS struct base_status list(struct listing *l)
     size_t most = limit < QRY_BATCH_KEYS ? limit : QRY_BATCH_KEYS;
     struct base_buf path = { 0 };
     struct base_status status = BASE_STATUS_OK;
-    bool found = true, beyond = false;
+    qry_key *answer;
+    bool ended = false;
     l->batch->entity_results = BASE_NEW_ARRAY(l->request->arena, qry_result *, most + 1);
     while (!base_failed(status) && l->batch->n_entity_results < most &&
            l->bytes < QRY_BATCH_BYTES) {
-        struct base_bytes key;
         l->wanted =
             most - l->batch->n_entity_results + (size_t)(q->offset - l->batch->skipped_results);
-        status = seek(l, base_buf_bytes(&l->from), base_buf_bytes(&l->prefix), &key, &found);
-        if (base_failed(status) || !found)
+        status = next_name(l, &answer, &path, &ended);
+        if (base_failed(status) || ended)
             break;
-        if (!take_names(l, key)) {
-            status = QRY_DAMAGED;
-            break;
-        }
-        if (is_hidden(l))
-            continue;
-        qry_key *answer = key_of(l);
-        base_buf_clear(&path);
-        qry_put_path(&path, answer);
-        bool wanted = is_wanted(l, base_buf_bytes(&path), &beyond);
-        if (beyond)
-            break;
-        if (wanted && l->batch->skipped_results < q->offset)
+        if (l->batch->skipped_results < q->offset)
             l->batch->skipped_results++;
-        else if (wanted)
+        else
             status =
                 add_answer(l, answer, base_bytes_dup(l->request->arena, base_buf_bytes(&path)));
     }
+    l->full = l->batch->n_entity_results == limit;
+    l->look_pages = qry_read_is_recorded(l->read) ? 0 : LOOK_PAGES;
+    if (l->full && !base_failed(status)) /* a failure is left to the query for the next page */
+        base_status_drop(next_name(l, &answer, &path, &ended));
     base_buf_free(&path);
-    bool ended = !found || beyond;
-    l->batch->more_results = ended                                 ? MORE(NO_MORE_RESULTS)
-                             : l->batch->n_entity_results == limit ? MORE(MORE_RESULTS_AFTER_LIMIT)
-                                                                   : MORE(NOT_FINISHED);
+    if (!ended)
+        l->batch->more_results = l->full ? MORE(MORE_RESULTS_AFTER_LIMIT) : MORE(NOT_FINISHED);
+    else
+        l->batch->more_results =
+            q->end_cursor.len > 0 ? MORE(MORE_RESULTS_AFTER_CURSOR) : MORE(NO_MORE_RESULTS);
     return status;
 }
 

@@ -1,6 +1,8 @@
 /* output.c: see output.h. */
 #include "output.h"
 
+#include <sys/param.h>
+
 #include "chassis/sim.h"
 #include "chassis/version.h"
 #include "entity/rows.h"
@@ -125,7 +127,7 @@ static bool *has_parents(const struct qry_request *request, const struct qry_que
  * it looks for the path's first bytes: the ancestor, or else the kind of an entity without one. */
 const struct txn_mapping *qry_output_mapping(struct qry_request *request,
                                              const struct qry_read *read,
-                                             const struct qry_plan *plan)
+                                             const struct qry_plan *plan, size_t most)
 {
     const struct qry_query *query = plan->query;
     struct base_bytes marker = plan->suffix_count ? plan->conjunction->ancestor : BASE_BYTES_EMPTY;
@@ -141,11 +143,12 @@ const struct txn_mapping *qry_output_mapping(struct qry_request *request,
     }
     size_t bytes = read->bulk ? QRY_BATCH_BYTES : MAPPED_BYTES_MAX;
     struct txn_mapping *mapping = BASE_NEW(request->arena, struct txn_mapping);
-    *mapping = (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
-                                     .trim = flipped ? 2 : 0,
-                                     .invert = flipped,
-                                     .rows_max = bytes / (request->server->entity_bytes + 100),
-                                     .bytes_max = bytes };
+    *mapping =
+        (struct txn_mapping){ .skip = plan->scans[0].prefix.len,
+                              .trim = flipped ? 2 : 0,
+                              .invert = flipped,
+                              .rows_max = MIN(most, bytes / (request->server->entity_bytes + 100)),
+                              .bytes_max = bytes };
     qry_rank_put(&out, marker, flipped);
     mapping->marker = base_buf_keep(request->arena, &out);
     qry_put_space(&out, QRY_ROWS_ENTITY, query->name_space);

@@ -20,11 +20,11 @@ struct base_status qry_output_read(struct qry_request *request, struct qry_read 
                                    const struct qry_query *query, const struct base_bytes *ranks,
                                    size_t count, struct qry_stored *stored,
                                    size_t *got) CH_WAITS BASE_MUST_CHECK;
-/* A mapping from the rows of the plan's scan to their entities, in the request's
+/* A mapping from the first `most` rows of the plan's scan to their entities, in the request's
  * arena. It is a guess, which qry_output_read checks by the keys. NULL: it would not pay. */
 const struct txn_mapping *qry_output_mapping(struct qry_request *request,
                                              const struct qry_read *read,
-                                             const struct qry_plan *plan);
+                                             const struct qry_plan *plan, size_t most);
 /* The place as clients get it, in the request's arena. */
 ProtobufCBinaryData qry_cursor_issue(struct qry_request *request, const struct qry_query *query,
                                      const struct qry_cursor *place);

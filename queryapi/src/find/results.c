@@ -14,6 +14,8 @@ enum {
     AHEAD_MAX = 300,
     /* With distinct_on, the walks jump over the rest of a group that has more ranks than this. */
     FOLLOWERS_MAX = 4,
+    /* A query fetches at most so many further pages to learn that it has no further result. */
+    LOOK_PAGES = 4,
 };
 
 /* ---- opening ---- */
@@ -87,7 +89,7 @@ static struct base_status open_walks(struct qry_results *r, enum qry_use use, si
         }
     }
     if (use == QRY_USE_ENTITIES && query->conjunction_count == 1)
-        r->parts[0].walk.mapping = qry_output_mapping(request, r->read, r->plans);
+        r->parts[0].walk.mapping = qry_output_mapping(request, r->read, r->plans, r->wanted);
     return BASE_STATUS_OK;
 }
 
@@ -554,6 +556,53 @@ bool qry_results_at_end(const struct qry_results *r)
                ahead->tails.at >= ahead->tails.end;
     for (size_t i = 0; end && i < r->query->conjunction_count; i++)
         end = r->parts[i].ended || (!r->parts[i].ready && qry_walk_at_end(&r->parts[i].walk));
+    return end;
+}
+
+/* Whether the entities that have been read prove that the merged ranks have no further tail. */
+static CH_WAITS bool are_tails_used(struct qry_results *r)
+{
+    struct qry_ahead *ahead = &r->ahead;
+    while (ahead->tails.at >= ahead->tails.end && ahead->used < ahead->read)
+        if (base_status_drop(open_tails(r)) != BASE_OK)
+            return false;
+    return ahead->tails.at >= ahead->tails.end && ahead->used == ahead->count;
+}
+
+/* A failure is left to the query that asks for the next result. */
+static CH_WAITS bool look_for_end(struct qry_part *part, size_t *pages)
+{
+    struct qry_walk *walk = &part->walk;
+    size_t rows = walk->rows;
+    if (part->ended || qry_walk_at_end(walk))
+        return true;
+    walk->look_pages = pages;
+    walk->mapping = NULL;
+    bool failed = base_status_drop(advance(part)) != BASE_OK;
+    walk->look_pages = NULL;
+    walk->rows = rows;
+    return !failed && part->ended;
+}
+
+/* The parts need no merge, because any rank that is not known to be rejected may be a result. A
+ * read-write transaction looks only at the rows that it has recorded already. To look further
+ * without recording would give it an answer that its commit does not validate. */
+bool qry_results_look_for_end(struct qry_results *r)
+{
+    size_t pages = qry_read_is_recorded(r->read) ? 0 : LOOK_PAGES;
+    if (qry_results_at_end(r))
+        return true;
+    if (r->query->distinct && r->taken.rank.len > 0)
+        skip_group(r);
+    bool end = are_tails_used(r);
+    for (size_t i = r->pending.at; end && i < r->pending.count; i++)
+        end = r->pending.items[i].first == QRY_NOT_FIRST;
+    for (size_t i = 0; end && i < r->query->conjunction_count; i++)
+        end = !r->parts[i].ready;
+    for (size_t i = 0; end && i < r->query->conjunction_count; i++)
+        end = look_for_end(&r->parts[i], &pages);
+    if (end)
+        ch_sim_probe(r->request->server->env, "queryapi end found by looking ahead");
     return end;
 }
 

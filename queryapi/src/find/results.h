@@ -77,6 +77,10 @@ bool qry_results_have_several(const struct qry_results *results, size_t order);
 struct qry_cursor qry_results_place(const struct qry_results *results);
 /* True when it is known that there is no further result. */
 bool qry_results_at_end(const struct qry_results *results);
+/* Like qry_results_at_end, but it searches on where that is cheap. It reads no entity, adds nothing
+ * to a transaction's read set, and counts no row for qry_results_rows. Afterwards the results have
+ * no place, and give no further result. */
+bool qry_results_look_for_end(struct qry_results *results) CH_WAITS;
 /* Index rows that the search has stood at, without those that `missing` counts. */
 size_t qry_results_rows(const struct qry_results *results);
 

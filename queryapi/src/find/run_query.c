@@ -2,7 +2,8 @@
  * places (results.h). Then these become results (output.h). A batch that is cut by size, count or
  * time is NOT_FINISHED. Its end cursor, what it skipped and what it returned tell the client how to
  * go on. A batch cut by time may have no result yet. Its end cursor is then where the search has
- * come to. */
+ * come to. A batch that reaches the query's limit says whether more results may follow, because
+ * applications link to a next page by that. */
 #include <sys/param.h>
 
 #include "chassis/background.h"
@@ -116,7 +117,7 @@ static CH_WAITS struct base_status collect(struct running *r)
 
 /* ---- the batch ---- */
 
-static void end_batch(struct running *r)
+static CH_WAITS void end_batch(struct running *r)
 {
     qry_batch *batch = r->batch;
     struct qry_cursor begin = { 0 };
@@ -133,7 +134,7 @@ static void end_batch(struct running *r)
                                 : qry_cursor_issue(r->request, &r->query, &begin);
     if (r->cut || !whole)
         batch->more_results = MORE(NOT_FINISHED);
-    else if (!qry_results_at_end(&r->results))
+    else if (!qry_results_look_for_end(&r->results))
         batch->more_results = MORE(MORE_RESULTS_AFTER_LIMIT);
     else
         batch->more_results =
@@ -155,18 +156,21 @@ static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_ex
     r->read.bulk = is_long_walk(r);
     size_t most = r->most = ch_background_rows(ch_sim_threshold(
         r->request->server->env, "queryapi results of a batch", 8, most_results(r)));
-    size_t page =
-        r->query.limit >= 0 && (size_t)r->query.limit < most ? (size_t)r->query.limit : most;
-    page += r->query.offset < SKIP_MAX ? (size_t)r->query.offset : SKIP_MAX;
+    bool limited = r->query.limit >= 0 && (size_t)r->query.limit <= most;
+    size_t wanted =
+        (limited ? (size_t)r->query.limit : most) + MIN((size_t)r->query.offset, SKIP_MAX);
+    /* A page of the txlayer that is full never says that it is the last. With one more row, the
+     * first page tells whether the limit cuts the results, without a further request. */
+    size_t page = wanted + (limited && !qry_read_is_recorded(&r->read));
     ch_time now = ch_now(r->request->server->env), half = (r->request->deadline - now) / 2;
     ch_time until = now + (half < BATCH_MS * CH_MS ? half : BATCH_MS * CH_MS);
-    bool entities = r->query.output == QRY_ENTITIES && r->query.offset == 0 && page > 0;
+    bool entities = r->query.output == QRY_ENTITIES && r->query.offset == 0 && wanted > 0;
     enum qry_use use = explained->plan_only ? QRY_USE_PLAN
                        : entities           ? QRY_USE_ENTITIES
                                             : QRY_USE_RANKS;
     struct base_status status =
         qry_results_open(&r->results, r->request, &r->read, &explained->missing, &r->query, use,
-                         page ? page : 1, page, until);
+                         page ? page : 1, wanted, until);
     if (!base_failed(status) && !explained->plan_only)
         status = fill_batch(r);
     qry_explain_close(explained, &r->results);

@@ -23,6 +23,7 @@ enum {
     JOIN_PAGE_MAX = 1000,
     JOIN_ROWS_MAX = 4000, /* that all streams of a join hold, unless these are very many */
     FEW = 32,             /* rows that cost less than another page, about */
+    LOOK_ROWS = 64,       /* of a page that is fetched for walk->look_pages */
     STEPS_A_LOOK = 64     /* at the clock */
 };
 
@@ -45,6 +46,7 @@ struct qry_stream {
     size_t count, at, page;
     size_t stood, stood_at; /* rows of the page that the walk stood at; the last one, and 1 */
     bool started, more;
+    bool cut_short;       /* what follows the page is costly to read, or known to have rows */
     struct base_buf next; /* with `more`: everything on this side of it was seen */
     size_t fetched;       /* rows of all pages */
     struct qry_ties ties; /* its plan is NULL unless the scan reverses ties */
@@ -56,6 +58,12 @@ struct qry_stream {
 static bool is_ended(const struct qry_walk *walk)
 {
     return walk->at.kind == QRY_EDGE_END;
+}
+
+/* Whether the walk may pass over many rows between two results. */
+static bool jumps(const struct qry_plan *plan)
+{
+    return plan->scan_count > 1 || plan->checked || plan->query->distinct;
 }
 
 /* Ends the walk at an edge, by narrowing the plan's range. */
@@ -93,12 +101,11 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
         base_buf_free(&edge.suffix);
     }
     walk->streams = base_calloc(plan->scan_count, sizeof(*walk->streams));
-    bool jumps = plan->scan_count > 1 || plan->checked || plan->query->distinct;
     for (size_t i = 0; i < plan->scan_count; i++) {
         walk->streams[i].prefix = plan->scans[i].prefix;
         if (plan->scans[i].reverses_ties)
             walk->streams[i].ties = (struct qry_ties){ request, read, plan, plan->scans[i].prefix };
-        walk->streams[i].page = jumps && walk->page > PAGE_MIN ? PAGE_MIN : walk->page;
+        walk->streams[i].page = jumps(plan) && walk->page > PAGE_MIN ? PAGE_MIN : walk->page;
     }
 }
 
@@ -236,6 +243,8 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     if (base_bytes_cmp(scan.start, scan.end) < 0)
         BASE_TRY(read_page(walk, stream, &scan, arena, &page));
     take_page(walk, stream, &page);
+    stream->cut_short = !stream->ties.plan ? page.count < scan.limit
+                                           : stream->ties.left_rows_out && !jumps(walk->plan);
     if (version)
         *version = page.common;
     return BASE_STATUS_OK;
@@ -352,6 +361,27 @@ static bool is_time_up(struct qry_walk *walk, const struct qry_stream *stream)
     return up;
 }
 
+/* Takes one of walk->look_pages for the stream. The txlayer ends a page early among many deleted
+ * rows, and a page that is made in memory reads entities. Neither is worth a hint. */
+static bool take_look_page(struct qry_walk *walk, struct qry_stream *stream)
+{
+    struct ch_env *env = walk->request->server->env;
+    if (*walk->look_pages == 0 || stream->cut_short || walk->maker.self ||
+        (walk->until && ch_now(env) >= walk->until))
+        return false;
+    ch_sim_probe(env, "queryapi page fetched to look ahead");
+    --*walk->look_pages;
+    stream->page = LOOK_ROWS;
+    return true;
+}
+
+static bool must_pause(struct qry_walk *walk, struct qry_stream *stream)
+{
+    if (walk->look_pages)
+        return !take_look_page(walk, stream);
+    return (walk->fetched_max && walk->fetched >= walk->fetched_max) || is_time_up(walk, stream);
+}
+
 static bool is_passed_over(const struct qry_walk *walk, const struct qry_stream *stream)
 {
     struct base_bytes suffix = current_suffix(stream);
@@ -376,8 +406,7 @@ static CH_WAITS struct base_status seek(struct qry_walk *walk, struct qry_stream
         take_progress(walk, stream);
         if (stream->started && !stream->more)
             return BASE_STATUS_OK;
-        walk->paused =
-            (walk->fetched_max && walk->fetched >= walk->fetched_max) || is_time_up(walk, stream);
+        walk->paused = must_pause(walk, stream);
         if (walk->paused)
             return BASE_STATUS_OK;
         BASE_TRY(stream->ahead.walk ? take_prefetched(walk, stream) : fetch(walk, stream, NULL));
@@ -544,8 +573,9 @@ bool qry_walk_at_end(const struct qry_walk *walk)
     bool end = is_ended(walk);
     for (size_t i = 0; !walk->paused && i < walk->plan->scan_count; i++) {
         const struct qry_stream *stream = &walk->streams[i];
-        /* Where it stands is the last result, until the next call. */
-        end = end || (stream->started && !stream->more && stream->at + 1 >= stream->count);
+        /* Where it stands is the last result, until the next call. But a page that came with the
+         * definitions' version may have a row at which it has not stood yet. */
+        end = end || (stream->started && !stream->more && stream->stood_at == stream->count);
     }
     return end;
 }

@@ -31,6 +31,10 @@ struct qry_walk {
     size_t fetched,
         fetched_max; /* rows of all pages; not 0: it pauses at so many, without a place */
     struct qry_page_maker maker;
+    /* NULL, unless the walk only looks for a result that nobody has asked for. Then it fetches at
+     * most so many small pages, and counts them down. In place of another it pauses, perhaps
+     * without a place. */
+    size_t *look_pages;
 };
 
 /* Begins and ends at these places of the results. `page` 0: the walk is long. Close the walk in

@@ -124,10 +124,16 @@ static CH_WAITS struct base_status read_groups(struct qry_ties *ties, const stru
     struct txn_scan stored = *scan;
     struct base_bytes first = group_of(ties, scan->start), last = group_of(ties, scan->end);
     struct base_bytes group = BASE_BYTES_EMPTY;
+    struct txn_mapping mapping;
     size_t kept = 0, group_from = 0;
     stored.start = first.len > 0 ? first : scan->start;
     stored.end = last.len > 0 ? qry_prefix_end(arena, last) : scan->end;
-    stored.limit += 2; /* a cursor's own row, and one that shows that the last group is whole */
+    stored.limit += 2;   /* a cursor's own row, and one that shows that the last group is whole */
+    if (scan->mapping) { /* the stored rows have another order, so any of them may be a result */
+        mapping = *scan->mapping;
+        mapping.rows_max += 2;
+        stored.mapping = &mapping;
+    }
     BASE_TRY(qry_read_scan(ties->request, ties->read, &stored, arena, page));
     *cut = page->more ? group_of(ties, page->next) : BASE_BYTES_EMPTY;
     for (size_t i = 0; i < page->count && !is_inside(page->rows[i].key, *cut); i++) {
@@ -147,6 +153,7 @@ static CH_WAITS struct base_status read_groups(struct qry_ties *ties, const stru
         reverse_rows(page->rows + group_from, kept - group_from);
     if (kept > 0 && cut->len > 0)
         page->next = end_of(ties, group, arena);
+    ties->left_rows_out = kept > 0 && cut->len > 0;
     page->count = kept;
     return BASE_STATUS_OK;
 }
@@ -192,6 +199,7 @@ static CH_WAITS struct base_status read_in_group(struct qry_ties *ties, const st
 struct base_status qry_ties_scan(struct qry_ties *ties, const struct txn_scan *scan,
                                  struct base_arena *arena, struct txn_page *page)
 {
+    ties->left_rows_out = false;
     if (ties->plan->suffix_count == 0) /* all rows are ties */
         return read_in_group(ties, scan, ties->prefix, arena, page);
     struct txn_scan left = *scan;

@@ -16,6 +16,7 @@ struct qry_ties {
     const struct qry_plan *plan;
     struct base_bytes prefix; /* of one of its scans */
     bool in_large_group;      /* the last page ended in one */
+    bool left_rows_out;       /* the last page lacks the first rows of a further group */
 };
 
 /* Like qry_read_scan, but the page may have two rows more than the scan's limit. */

@@ -1,6 +1,6 @@
 # What a query reads beyond its index rows: the look ahead, the entities of arrays, and backfills.
 if(TARGET queryapi_core)
-  foreach(test first_rows new_database)
+  foreach(test first_rows last_page new_database)
     strata_test(test_qry_${test} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${test}.c DEPS qry_bed LABEL layer)
   endforeach()
 endif()
