@@ -83,12 +83,13 @@ row('Query.start_cursor Query.end_cursor QueryResultBatch.end_cursor', 'A cursor
   assert.strictEqual(await found({ filter: where('v', 'LESS_THAN', int(5)), projection: byV, start_cursor: end_cursor }), 'c d');
   assert.strictEqual(await found({ order: backwards, start_cursor: (await batch({ limit: { value: 2 } })).end_cursor }), 'b a');
 }, 'may return an entity again after a cursor or in a projection, at another value of its array');
-row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends as `NOT_FINISHED` after 300 entities (up to 4,000 in later batches of a whole kind), 4,000 keys, about 1 MiB or at most 5 s. The client continues from its cursor.', async () => {
+row('QueryResultBatch.entity_result_type QueryResultBatch.entity_results QueryResultBatch.more_results', 'A batch ends as `NOT_FINISHED` after 300 entities (up to 4,000 in later batches of a whole kind), 4,000 keys, about 1 MiB or at most 5 s. The client continues from its cursor. A [full last page](../guide/datastore.md#the-last-page) says `NO_MORE_RESULTS` where that is cheap to know.', async () => {
   await commit(Array.from({ length: 301 }, (_, i) => upsert(key('Many', i + 1))));
   assert.deepStrictEqual([(await run({ kind: kind('Many') })).batch.entity_results.length, (await run({ kind: kind('Many') })).batch.more_results], [300, 'NOT_FINISHED']);
   const { end_cursor } = await batch({ limit: { value: 2 } });
   assert.deepStrictEqual([(await batch({ limit: { value: 2 } })).more_results, (await batch()).more_results, (await batch({ end_cursor })).more_results],
     ['MORE_RESULTS_AFTER_LIMIT', 'NO_MORE_RESULTS', 'MORE_RESULTS_AFTER_CURSOR']);
+  assert.strictEqual((await batch({ limit: { value: 5 } })).more_results, 'NO_MORE_RESULTS');
 });
 row('QueryResultBatch.snapshot_version QueryResultBatch.read_time', 'Each batch has its own snapshot, except in a transaction or with `read_time`.', async () => {
   const got = await batch();
