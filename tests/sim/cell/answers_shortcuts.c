@@ -15,6 +15,10 @@ static const char *const shortcuts[] = {
     "queryapi page of a join prefetched",
     "queryapi join read a bulk page",
     "queryapi batch of a long walk",
+    "queryapi first rows decided in a batch",
+    "queryapi end found by looking ahead",
+    "queryapi page fetched to look ahead",
+    "queryapi new database needs no backfill",
     /* It leaves rows unread, or takes them without a look at each. */
     "queryapi counted in bulk",
     "queryapi plain rows taken",

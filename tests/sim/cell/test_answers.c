@@ -299,7 +299,7 @@ static void run_seed(uint64_t seed)
 
     memset(&world, 0, sizeof(world));
     world.crashes = seed % 5 >= 3;
-    model_use_inner_keys(false);
+    model_use_inner_keys(seed % 7 < 2);
     cell_watch();
     cell_begin(seed, &options);
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
