@@ -19,6 +19,8 @@ if(TARGET strata)
     endif()
     strata_check(client_${script} COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} ${script}.js ${cell} LABEL client ${speed} TIMEOUT 900)
   endforeach()
+  strata_check(client_answers_at_size COMMAND ${CMAKE_CURRENT_LIST_DIR}/run ${CMAKE_BINARY_DIR} answers/main.js --machines 3
+    LABEL client SLOW TIMEOUT 1800)
   strata_check(client_start_page COMMAND node ${CMAKE_CURRENT_LIST_DIR}/start_page.js ${CMAKE_BINARY_DIR} LABEL client SLOW)
   foreach(page remove_project schema_design)
     strata_check(client_${page} COMMAND node ${CMAKE_CURRENT_LIST_DIR}/${page}.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 300)

@@ -77,16 +77,16 @@ const services = entries.filter(entry => !entry.value.format);
 const clients = services.map(entry => new (grpc.makeGenericClientConstructor(entry.value, entry.name))(
   address, grpc.credentials.createInsecure(), { 'grpc.max_send_message_length': -1, 'grpc.max_receive_message_length': -1 }));
 
-// `name`: a method, or "Service.Method" where two services have it.
-function call(name, request = {}, ms = 60000) {
+// `name`: a method, or "Service.Method" where two services have it. `noted` gets the request and the reply.
+function call(name, request = {}, ms = 60000, noted = noteMessage) {
   const method = name.split('.').pop(), whole = { project_id: PROJECT, ...request };
   const at = services.findIndex(service => service.value[method] && `${service.name}.${method}`.endsWith(`.${name}`));
   const client = clients[at], { requestType, responseType } = services[at].value[method];
-  noteMessage(requestType.type, whole);
+  noted(requestType.type, whole);
   return new Promise((resolve, reject) =>
     client[method](whole, { deadline: Date.now() + ms }, (error, reply) => {
       if (error) return reject(error);
-      noteMessage(responseType.type, reply);
+      noted(responseType.type, reply);
       resolve(reply);
     }));
 }
