@@ -24,7 +24,7 @@ static const char USAGE[] =
     "bench_calls ADDRESS:PORT|postgresql://...|--watch|--check-export FILE [--postgres]\n"
     "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
     "  change|mixed|accounts-{transfer,stepwise,increment,upsert}|vectors-{load,nearest}|\n"
-    "  orders-{load,warm,lookup,query,ranked,update,count,sum}|\n"
+    "  orders-{load,warm,lookup,query,ranked,update,count,sum,join}|\n"
     "  steady-{update,lookup,mixed,query,top,count,sum}|tasks-{finish,poll}|sessions-insert]\n"
     "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
     "[--outstanding 64] [--connections 1|--second ADDRESS:PORT] [--seconds 1] [--calls MAX]\n"

@@ -15,7 +15,7 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
                                     shards      upserts and queries in a database of three shards, beside one of one shard
   --suites orders|table           one suite with much data, random keys and deferred work. It takes --generator and these:
     --rows 1000000                  orders, or Bigtable rows of --table-value-bytes. Several numbers take turns: 500000,5000000
-    --operations all                or some. orders: lookup, query, sort, count, sum, export, update, index, ranked,
+    --operations all                or some. orders: lookup, query, sort, count, sum, join, export, update, index, ranked,
                                     and load, which discards kept data if you name it. table: read, scan, write
     --cache-bytes N                 each tabletserver's block cache; a row cache gets half. The default is each build's own
     --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
@@ -92,7 +92,7 @@ const DEFAULTS = {
 const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 'table-value-bytes': '1000' };
 // In the order in which they run: reads see the data as it was loaded, and no write maintains the index.
 const LARGE_OPERATIONS = new Map([
-  ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'export', 'update', 'index', 'ranked']],
+  ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'join', 'export', 'update', 'index', 'ranked']],
   ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
   ['vectors', ['load', 'nearest']],
   ['table', ['read', 'scan', 'write']]]);

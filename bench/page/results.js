@@ -20,6 +20,11 @@ class Results {
     return values;
   }
 
+  /** @type {(name: string) => boolean} */
+  has(name) {
+    return this.rounds.some(round => round.name === name);
+  }
+
   /** @type {(name: string, figure: string) => number} */
   median(name, figure) {
     return median(this.values(name, figure));

@@ -56,6 +56,8 @@ function million({ orders }) {
   const titles = { count: 'Count all orders', sum: 'Sum a property', export: 'Export all orders', index: 'Build a composite index' };
   return peerTable('Duration', [
     ...Object.entries(titles).map(([name, title]) => besidePeer(title, ms, side => orders.median(`${side}: ${name}`, 'ms'))),
+    // The results of an older run lack this operation.
+    ...orders.has('Strata: join') ? [besidePeer('Count by two equalities, without a composite index', time, side => orders.median(`${side}: join`, 'p50, us'))] : [],
     besidePeer('Load all orders', ms, side => orders.last(`${side}: load`, 'ms')),
     besidePeer('Load them, until deferred work has ended', ms, side => orders.last(`${side}: load`, 'settled, ms')),
   ]);
@@ -119,7 +121,7 @@ const zones = ({ zones }) => table(['p50', "From the leader's zone", 'From anoth
 function faults({ faults }) {
   const pause = (fault, figure) => [faults.median(fault, figure), Math.max(...faults.values(fault, figure))].map(value => value ? seconds(value) : '0').join(' / ');
   return table(['Fault of one host', 'Datastore serves again after', 'Bigtable serves again after', 'Healthy again after'],
-    Object.entries(FAULTS).filter(([fault]) => faults.rounds.some(({ name }) => name === fault))
+    Object.entries(FAULTS).filter(([fault]) => faults.has(fault))
       .map(([fault, { title }]) => [title, ...['Datastore', 'Bigtable', 'healthyAfter'].map(figure => pause(fault, figure))]));
 }
 

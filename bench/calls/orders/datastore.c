@@ -11,7 +11,7 @@ static const struct ch_method *method_of(enum order_verb verb)
 {
     if (order_verb_writes(verb))
         return DS_METHOD(COMMIT);
-    if (verb == ORDER_COUNT || verb == ORDER_SUM)
+    if (order_verb_aggregates(verb))
         return DS_METHOD(RUN_AGGREGATION_QUERY);
     return verb == ORDER_LOOKUP ? DS_METHOD(LOOKUP) : DS_METHOD(RUN_QUERY);
 }
@@ -56,7 +56,8 @@ static void *commit_of(struct base_arena *arena, const char *project,
     "'path': [{'kind': '" KIND "', 'id': '%" PRId64 "'}]}}"
 #define FILTER(property, op, value) \
     "{'propertyFilter': {'property': {'name': '" property "'}, 'op': '" op "', 'value': " value "}}"
-#define OF_CUSTOMER FILTER("customer", "EQUAL", "{'stringValue': '%s'}")
+#define EQUALS(property) FILTER(property, "EQUAL", "{'stringValue': '%s'}")
+#define OF_CUSTOMER EQUALS("customer")
 #define KEY_BELOW FILTER("__key__", "LESS_THAN", KEY_VALUE)
 #define TOTAL_BELOW FILTER("total", "LESS_THAN", "{'integerValue': '%" PRId64 "'}")
 
@@ -65,6 +66,9 @@ static void *aggregation_of(struct base_arena *arena, const char *project,
 {
     const char *filter =
         request->bound ? base_arena_printf(arena, ", 'filter': " TOTAL_BELOW, request->bound) : "";
+    if (request->verb == ORDER_JOIN)
+        filter = base_arena_printf(arena, ", 'filter': " BOTH(EQUALS("city"), EQUALS("status")),
+                                   request->orders->city, request->orders->status);
     return ds_request(arena, method_of(request->verb),
                       "{'projectId': '%s', 'aggregationQuery': {'nestedQuery': {" OF_KIND "%s},"
                       "'aggregations': [{%s}]}}",
@@ -97,6 +101,7 @@ static void *message_of(struct base_arena *arena, const char *project,
                           request->bound, request->count);
     case ORDER_COUNT:
     case ORDER_SUM:
+    case ORDER_JOIN:
         return aggregation_of(arena, project, request);
     default:
         return commit_of(arena, project, request);

@@ -8,7 +8,7 @@
 #include <time.h>
 
 enum { CUSTOMER_ORDERS = 10, CITIES = 1000, TOTAL_MAX = 100000, LOAD_ORDERS = 500 };
-enum { TOP_ORDERS = 10 };
+enum { TOP_ORDERS = 10, STATUS_COUNT = 4 };
 enum { WARM_STRIDE = 10 }; /* fewer orders than an SSTable block or a page of PostgreSQL holds */
 static const uint64_t PRIME = 2654435761; /* multiplying by it permutes any smaller range */
 static const int64_t LOADED_US = 1600000000000000;
@@ -33,6 +33,7 @@ static const struct mix {
     { "orders-update", UNIFORM, ORDER_UPDATE },
     { "orders-count", UNIFORM, ORDER_COUNT },
     { "orders-sum", UNIFORM, ORDER_SUM },
+    { "orders-join", UNIFORM, ORDER_JOIN },
     { "steady-update", PERMUTED, ORDER_REPRICE },
     { "steady-lookup", UNIFORM, ORDER_LOOKUP },
     { "steady-mixed", UNIFORM, ORDER_LOOKUP, ORDER_REPRICE, .is_mixed = true },
@@ -48,7 +49,8 @@ struct orders {
     const struct order_dialect *dialect;
     const struct mix *mix;
     int64_t sum, begun_us, updates;
-    bool *is_updated; /* by id: an update of this run has been acknowledged */
+    bool *is_updated;                     /* by id: an update of this run has been acknowledged */
+    int64_t loaded[CITIES][STATUS_COUNT]; /* the numbers of orders, for ORDER_JOIN */
     struct order_answer answer;
     unsigned short random[3];
 };
@@ -74,16 +76,34 @@ static uint64_t customer_of(uint64_t rows, uint64_t row)
     return row < rows ? (row * PRIME + hash(row / customers) % customers) % customers : row;
 }
 
+static uint64_t city_of(uint64_t customer)
+{
+    return hash(customer) % CITIES;
+}
+
+/* The status, the note and a repriced total follow from these bits. */
+static uint64_t bits_of(int64_t id, int64_t updated)
+{
+    return hash(hash((uint64_t)id) + (uint64_t)updated);
+}
+
+/* The number of the loaded orders that have this one's city and status. */
+static int64_t *loaded_like(struct orders *self, int64_t id)
+{
+    uint64_t city = city_of(customer_of((uint64_t)self->options->rows, (uint64_t)id - 1));
+    return &self->loaded[city][bits_of(id, LOADED_US + id) % STATUS_COUNT];
+}
+
 struct order order_make(long rows, int64_t id, int64_t updated)
 {
-    static const char *const STATUSES[] = { "placed", "paid", "shipped", "delivered" };
+    static const char *const STATUSES[STATUS_COUNT] = { "placed", "paid", "shipped", "delivered" };
     uint64_t customer = customer_of((uint64_t)rows, (uint64_t)id - 1);
-    uint64_t bits = hash(hash((uint64_t)id) + (uint64_t)updated);
-    struct order order = { id, total_of(id), updated, STATUSES[bits % 4] };
+    uint64_t bits = bits_of(id, updated);
+    struct order order = { id, total_of(id), updated, STATUSES[bits % STATUS_COUNT] };
     if (updated > REPRICED_US)
         order.total = (order.total + (int64_t)(hash(bits) % TOTAL_MAX) * PRICE_STEP) % TOTAL_MAX;
     snprintf(order.customer, sizeof(order.customer), "c%08" PRIu64, customer);
-    snprintf(order.city, sizeof(order.city), "city %03" PRIu64, hash(customer) % CITIES);
+    snprintf(order.city, sizeof(order.city), "city %03" PRIu64, city_of(customer));
     for (int i = 0; i < ORDER_NOTE_BYTES; i++) {
         bits = bits * PRIME + 1;
         order.note[i] = (char)('a' + ((bits >> 32) * 26 >> 32));
@@ -165,6 +185,8 @@ static bool check(void *arg, const struct call *call, struct base_arena *scratch
     answer->number = 0;
     if (!self->dialect->decode(self->options->rows, call, answer, scratch))
         return false;
+    if (call->verb == ORDER_JOIN)
+        return answer->number == *loaded_like(self, (int64_t)call->key);
     if (call->verb == ORDER_SUM && self->mix->is_steady)
         return answer->number > 0 && answer->number % PRICE_STEP == self->sum % PRICE_STEP;
     if (call->verb == ORDER_COUNT || call->verb == ORDER_SUM)
@@ -201,6 +223,8 @@ bool orders_open(struct base_arena *arena, const struct workload_options *option
     BASE_ASSERT(getrandom(self->random, sizeof(self->random), 0) > 0);
     for (int64_t id = 1; mix->verb == ORDER_SUM && id <= options->rows; id++)
         self->sum += total_of(id);
+    for (int64_t id = 1; mix->verb == ORDER_JOIN && id <= options->rows; id++)
+        ++*loaded_like(self, id);
     *workload = (struct workload){ self, 0, next, check, NULL };
     if (mix->keys == EVERY_ORDER)
         workload->calls = howmany(rows, LOAD_ORDERS);

@@ -28,12 +28,18 @@ enum order_verb {
     ORDER_RANKED, /* the same by descending total and id, with or without the composite index */
     ORDER_TOP,    /* the `count` orders with the highest totals */
     ORDER_COUNT,
-    ORDER_SUM, /* of the totals */
+    ORDER_SUM,  /* of the totals */
+    ORDER_JOIN, /* counts the orders with this one's city and status, which no index has both of */
 };
 
 static inline bool order_verb_writes(enum order_verb verb)
 {
     return verb == ORDER_PUT || verb == ORDER_UPDATE || verb == ORDER_REPRICE;
+}
+
+static inline bool order_verb_aggregates(enum order_verb verb)
+{
+    return verb == ORDER_COUNT || verb == ORDER_SUM || verb == ORDER_JOIN;
 }
 
 struct order_request {

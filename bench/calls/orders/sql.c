@@ -16,6 +16,8 @@ static const char *const STATEMENTS[] = {
     [ORDER_TOP] = "SELECT id, doc FROM orders ORDER BY (doc -> 'total')::bigint DESC LIMIT 10",
     [ORDER_COUNT] = "SELECT count(*) FROM orders",
     [ORDER_SUM] = "SELECT sum((doc -> 'total')::bigint) FROM orders",
+    [ORDER_JOIN] =
+        "SELECT count(*) FROM orders WHERE doc ->> 'city' = $1 AND doc ->> 'status' = $2",
 };
 #define TOTAL_BELOW " FROM orders WHERE (doc -> 'total')::bigint < $1"
 /* PostgreSQL has no cache of results, so the other statements leave out a request's bound. */
@@ -59,6 +61,9 @@ static void encode(const struct workload_options *options, const struct order_re
     case ORDER_RANKED:
         base_buf_printf(out, "%s", order->customer);
         break;
+    case ORDER_JOIN:
+        base_buf_printf(out, "%s%c%s", order->city, 0, order->status);
+        break;
     case ORDER_COUNT:
     case ORDER_SUM:
         if (!request->bound)
@@ -84,7 +89,7 @@ static bool decode(long rows, const struct call *call, struct order_answer *answ
                    struct base_arena *scratch)
 {
     const char *line = (const char *)call->reply.data;
-    if (order_verb_writes(call->verb) || call->verb == ORDER_COUNT || call->verb == ORDER_SUM) {
+    if (order_verb_writes(call->verb) || order_verb_aggregates(call->verb)) {
         answer->number = strtoll(line, NULL, 10);
         return true;
     }

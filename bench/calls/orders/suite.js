@@ -23,7 +23,7 @@ const { OrdersPostgres } = require('./postgres');
 const { printResult, printSummary } = require('./report');
 const { OrdersStrata, TableStrata } = require('./strata');
 
-const OUTSTANDING = { load: 8, count: 1, sum: 1, nearest: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
+const OUTSTANDING = { load: 8, count: 1, sum: 1, join: 1, nearest: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
 const WRITING = ['load', 'update', 'index', 'write'];
 // A tablet may put off compactions for some seconds after bulk writes, and merges its files once none is newer than a minute.
 // With few rows, that work is not worth the wait.
