@@ -56,7 +56,10 @@ static void visit_main(void *arg)
             BLK_NEW(&v->arena, GetLayoutRequest, get_layout_request);
         size_t file = blk__mix(v->number) % (w.blocks / BLOCKS_A_FILE);
         request->path = ch_data_str(base_arena_printf(&v->arena, FILE_PATH, file % TABLES, file));
-        call(v, BLK_MASTER(GET_LAYOUT), request);
+        const BLK_PB(GetLayoutReply) *layout = call(v, BLK_MASTER(GET_LAYOUT), request);
+        BASE_ASSERT(!layout || layout->n_blocks == BLOCKS_A_FILE);
+        for (size_t i = 0; layout && i < BLOCKS_A_FILE; i++)
+            BASE_ASSERT(layout->blocks[i]->id == 1 + file * BLOCKS_A_FILE + i);
     }
     base_arena_free(&v->arena);
     free(v);

@@ -10,7 +10,7 @@
  * disconnects, so that its parent can take readings. With --cold it has no warm-up. With --rate it
  * starts so many calls a second, and a call's wait for a free place counts as latency. With
  * --timeline it reports each second (timeline.h) and goes on after failures. SIGTERM then lets its
- * open calls end. */
+ * open calls end. After a wrong reply it exits with 3 in every mode. */
 #include <math.h>
 #include <signal.h>
 #include <sys/param.h>
@@ -30,10 +30,11 @@ static const char USAGE[] =
     "[--outstanding 64] [--connections 1|--second ADDRESS:PORT] [--seconds 1] [--calls MAX]\n"
     "[--ca FILE] [--token JWT] [--source ADDRESS] [--pids PID,...] [--traced] [--flood] [--retry]\n"
     "[--gated] [--cold] [--rate N] [--accounts 2] [--update-percent 50] [--timeline]\n"
+    "[--repriced-since UNIX_TIME] [--no-writers]\n"
     "Rows are a multiple of 100. A value has 8 to 1000000 bytes.\n"
     "A transfer needs two accounts. Operations on accounts take neither --flood nor --retry.";
 
-enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100 };
+enum { CONNECTIONS_MAX = 512, OUTSTANDING_MAX = 1 << 16, POLL_MS = 100, WRONG_REPLY_EXIT = 3 };
 /* Two servers share so many keys for each outstanding call. They are few, so that the warm-up
  * writes them all, and enough that two calls rarely meet at one. */
 enum { SHARED_KEYS_PER_CALL = 8 };
@@ -64,6 +65,7 @@ struct load {
     long outstanding; /* on each connection; with --second, on both together */
     long open;
     bool flood, retries, gated, cold, has_timeline;
+    bool has_wrong_reply;
     struct timeline timeline;
     double rate; /* calls a second; 0: as many as the server answers */
     struct base_arena scratch;
@@ -176,9 +178,12 @@ static void call_ended(void *arg, struct call *call)
     } else if (progress == PROGRESS_DONE) {
         load->done++;
         ch_observe(load->latency_ns, (uint64_t)((load->progress_s - call->begun_s) * 1e9));
+    } else if (call->status == BASE_OK && !load->has_wrong_reply) {
+        load->has_wrong_reply = true;
+        load->failed++;
+        fprintf(stderr, "%s: status 0, but the reply is wrong\n", call->method);
     } else if (load->failed++ == 0 && !terminated) {
-        fprintf(stderr, "%s: status %d, %s\n", call->method, call->status,
-                call->status == BASE_OK ? "but the reply is wrong" : call->message);
+        fprintf(stderr, "%s: status %d, %s\n", call->method, call->status, call->message);
     }
 }
 
@@ -262,6 +267,8 @@ static void measure(struct load *load, struct extent extent, const char *pids, b
 
     printf("{");
     usage_end(usage);
+    if (load->workload.digest)
+        printf(", \"digest\": %lld", (long long)*load->workload.digest);
     printf(", \"aborted\": %llu, \"gave_up\": %llu", (unsigned long long)load->aborted,
            (unsigned long long)load->gave_up);
     printf(", \"seconds\": %f, \"warm_up_calls\": %llu, \"done\": %llu, \"failed\": %llu, "
@@ -350,6 +357,8 @@ int main(int argc, char **argv)
         { "--rows", &work.rows },
         { "--accounts", &work.accounts },
         { "--update-percent", &work.update_percent },
+        { "--repriced-since", &work.repriced_since_s },
+        { "--no-writers", .on = &work.has_no_writers },
         { "--timeline", .on = &load.has_timeline },
         { "--first-row", &work.first_row },
         { "--in-order", .on = &work.in_order },
@@ -380,6 +389,7 @@ int main(int argc, char **argv)
         !within(load.client_count, 1, second ? 1 : CONNECTIONS_MAX) ||
         !within(work.rows, 1, WORKLOAD_ROWS_MAX) || work.rows % WORKLOAD_FILL_ROWS != 0 ||
         !within(work.update_percent, 0, 100) || !within(work.accounts, 1, WORKLOAD_ROWS_MAX) ||
+        !within(work.repriced_since_s, 0, UINT32_MAX) ||
         !within(work.first_row, 0, WORKLOAD_ROWS_MAX - work.rows) ||
         !within(work.value_bytes, WORKLOAD_VALUE_BYTES_MIN, WORKLOAD_VALUE_BYTES_MAX))
         return bench_usage(USAGE);
@@ -405,5 +415,7 @@ int main(int argc, char **argv)
     stage_run(&load, STAGE_AUDIT);
     load_close(&load);
     base_arena_free(&arena);
+    if (load.has_wrong_reply)
+        return WRONG_REPLY_EXIT;
     return load.failed > 0 && !load.flood && !load.has_timeline;
 }

@@ -1,11 +1,12 @@
 // bulk.js: what an import, an index build or the like does to the latency of another project, and
 // how much longer it takes beside that project's calls (--flood import,index,export,backup).
 'use strict';
+const assert = require('assert');
 const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const { execute } = require('./host');
 const options = require('./options');
-const { column, show, median, spread, ratios, save, printTable } = require('./report');
+const { sum, column, show, median, spread, ratios, save, printTable } = require('./report');
 const { Strata } = require('./strata');
 const { inTurns } = require('./turns');
 
@@ -19,9 +20,28 @@ const WORKS = {
   backup: project => ['backup', 'create', `backups-${project}`, '--database', `projects/${project}/databases/(default)`],
 };
 
+const orders = () => Array.from({ length: options['flood-rows'] }, (_, id) => ({ key: `o${id}`, customer: `c${id * 7919 % 5000}`, total: id * 31 % 997 }));
+const lineOf = ({ key, customer, total }) => `${key},${customer},${total}\n`;
+
+function checkOrders(cluster, project, source) {
+  const found = ['COUNT(*)', 'SUM(total)'].map(aggregation => cluster.aggregate(project, aggregation, source)), totals = column(orders(), 'total');
+  assert.deepStrictEqual(found, [totals.length, sum(totals)], `the count and the sum of ${source} are wrong: ${found}`);
+}
+
+// Each checks what a work has made, after its measurement.
+const CHECKS = {
+  import: (cluster, project) => checkOrders(cluster, project, '`Order`'),
+  index: (cluster, project) => checkOrders(cluster, project, '`Order` ORDER BY customer, total DESC'),
+  export(cluster, project) {
+    const lines = fs.readFileSync(`${cluster.dir}/${project}.jsonl`, 'utf8').trim().split('\n').map(line => JSON.parse(line))
+      .map(({ key, properties }) => lineOf({ key: key.path[0].name, customer: properties.customer.stringValue, total: properties.total.integerValue }));
+    assert(lines.sort().join('') === orders().map(lineOf).sort().join(''), 'the export is wrong');
+  },
+  backup: (cluster, project) => cluster.strata('backup', 'verify', `backups-${project}`),
+};
+
 function writeFiles({ dir }) {
-  const lines = Array.from({ length: options['flood-rows'] }, (_, id) => `o${id},c${id * 7919 % 5000},${id * 31 % 997}\n`);
-  fs.writeFileSync(`${dir}/orders.csv`, `id,customer,total\n${lines.join('')}`);
+  fs.writeFileSync(`${dir}/orders.csv`, `id,customer,total\n${orders().map(lineOf).join('')}`);
   fs.writeFileSync(`${dir}/index.yaml`, INDEX);
 }
 
@@ -46,6 +66,7 @@ async function workRound(side, work, round) {
   const victim = () => side.generateAside({ operation: options['quiet-operation'], outstanding: 1, seconds: SLICE_S });
   const quiet = [await victim(), await victim(), await victim()];
   const beside = await during(side, WORKS[work](`beside${round}`), victim), alone = await during(side, WORKS[work](`alone${round}`));
+  for (const project of [`beside${round}`, `alone${round}`]) CHECKS[work](side.cluster, project);
   const rate = slices => median(slices.map(slice => slice.done / slice.seconds));
   return {
     quiet: median(column(quiet, 'p99_us')), disturbed: median(column(beside.slices, 'p99_us')),

@@ -73,6 +73,11 @@ class Cluster {
     return this.strata(...args).trim().split('\n').slice(1).map(line => line.split(/\s+/));
   }
 
+  // The result of one aggregation of GQL, such as COUNT(*), over `SELECT * FROM source`.
+  aggregate(project, aggregation, source) {
+    return JSON.parse(this.strata('gql', `AGGREGATE ${aggregation} AS n OVER (SELECT * FROM ${source})`, '--project', project, '--json')).n;
+  }
+
   // Moves each tablet to the task `taskOf(index)`, and returns their number.
   placeTablets(table, taskOf) {
     const tablets = () => {

@@ -11,13 +11,14 @@ const { column, show, median, spread, ratios, save, printTable } = require('./re
 const { Strata } = require('./strata');
 const { inTurns } = require('./turns');
 
-const FLOODING_PROJECT = 'flood', FLOOD_RAMP_MS = 300;
+const FLOODING_PROJECT = 'flood', FLOOD_RAMP_MS = 300, WRONG_REPLY_EXIT = 3;
 
 // Runs `action` while a second generator, at another address, sends as much as it can.
 async function duringFlood(side, sender, action) {
   const flood = spawn(options.generator, ['--flood', ...generatorArguments(side.flags({
     project: FLOODING_PROJECT, source: `${side.cluster.network}.200`, ...(sender === 'anonymous' && { token: null }),
-    ...Object.fromEntries(['operation', 'connections', 'outstanding', 'value-bytes'].map(name => [name, options[`flood-${name}`]])),
+    ...Object.fromEntries(['operation', 'connections', 'outstanding'].map(name => [name, options[`flood-${name}`]])),
+    ...options['flood-operation'] === 'upsert' && { 'value-bytes': options['flood-value-bytes'] }, // Reads must find the values of the fill.
   }))]);
   const output = { stdout: '', stderr: '' }, closed = once(flood, 'close');
   for (const stream of Object.keys(output)) flood[stream].on('data', text => output[stream] += text);
@@ -42,6 +43,7 @@ async function floodRound(side, sender) {
     try {
       return victim();
     } catch (error) {
+      if (error.cause?.status === WRONG_REPLY_EXIT) throw error;
       notes.push(`the victim failed: ${error.message}`);
       return { p99_us: Infinity, done: 0 };
     }

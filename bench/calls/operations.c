@@ -40,12 +40,19 @@ struct pattern {
     struct pattern *upsert; /* only in the operation "mixed" */
 };
 
+/* What has come of one reply. */
+struct tally {
+    uint64_t key; /* of the result that must come next */
+    size_t results, value_bytes;
+    size_t cell_at; /* the bytes of that result's cell that earlier chunks had */
+};
+
 struct operation {
     const char *name;
     /* Sets the pattern's method, and returns a request with placeholders. */
     void *(*request)(struct pattern *pattern);
-    /* How many right results one message of the reply has, if its first one should have `key`. */
-    size_t (*count)(const void *reply, uint64_t key);
+    /* Adds the results of one message of the reply. False: one of them is wrong. */
+    bool (*count)(const void *reply, struct tally *tally);
     size_t results; /* in a whole reply */
     enum { RANDOM_ROWS, EVERY_ROW, ONCE } extent;
 };
@@ -76,9 +83,16 @@ static const char *value_placeholder(struct pattern *self)
     return base_arena_printf(self->arena, "%-*s", (int)self->options->value_bytes, VALUE);
 }
 
-static size_t any_reply(const void *reply, uint64_t key)
+static bool tally_add(struct tally *tally, size_t results)
 {
-    return 1;
+    tally->results += results;
+    tally->key += results;
+    return true;
+}
+
+static bool any_reply(const void *reply, struct tally *tally)
+{
+    return tally_add(tally, 1);
 }
 
 /* ---- health ---- */
@@ -89,10 +103,11 @@ static void *empty_request(struct pattern *self)
     return ds_request(self->arena, self->method, "{}");
 }
 
-static size_t empty_count(const void *message, uint64_t key)
+static bool empty_count(const void *message, struct tally *tally)
 {
     const Grpc__Health__V1__HealthCheckResponse *reply = message;
-    return reply->status == GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    return reply->status == GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING &&
+           tally_add(tally, 1);
 }
 
 /* ---- Datastore ---- */
@@ -106,16 +121,42 @@ static void *lookup_request(struct pattern *self)
                       self->options->project);
 }
 
-static bool entity_is(const DS(Entity) * entity, uint64_t key)
+/* The tag is random, so only its length is known. */
+static bool property_is_right(const DS(Entity__PropertiesEntry) * property,
+                              const struct tally *tally)
 {
-    return entity && entity->n_properties == 3 && entity->key && entity->key->n_path == 1 &&
-           number_is(entity->key->path[0]->name, key);
+    if (!property->value ||
+        property->value->value_type_case != DS_IS(VALUE__VALUE_TYPE_STRING_VALUE))
+        return false;
+    struct base_bytes name = ch_bytes_of(property->key);
+    ProtobufCBinaryData text = property->value->string_value;
+    if (base_bytes_eq_str(name, "group"))
+        return number_is(text, tally->key / GROUP_ROWS);
+    if (base_bytes_eq_str(name, "value"))
+        return base_bytes_eq(ch_bytes_of(text),
+                             base_bytes(value_of(tally->key), tally->value_bytes));
+    return base_bytes_eq_str(name, "tag") && text.len == PLACEHOLDER_BYTES;
 }
 
-static size_t lookup_count(const void *message, uint64_t key)
+static bool entities_count(DS(EntityResult) * *results, size_t count, struct tally *tally)
+{
+    for (size_t i = 0; i < count; i++) {
+        const DS(Entity) *entity = results[i]->entity;
+        if (!entity || entity->n_properties != 3 || !entity->key || entity->key->n_path != 1 ||
+            !number_is(entity->key->path[0]->name, tally->key))
+            return false;
+        for (size_t k = 0; k < entity->n_properties; k++)
+            if (!property_is_right(entity->properties[k], tally))
+                return false;
+        tally_add(tally, 1);
+    }
+    return true;
+}
+
+static bool lookup_count(const void *message, struct tally *tally)
 {
     const DS(LookupResponse) *reply = message;
-    return reply->n_found == 1 && entity_is(reply->found[0]->entity, key);
+    return entities_count(reply->found, reply->n_found, tally);
 }
 
 static void *upsert_request(struct pattern *self)
@@ -134,9 +175,9 @@ static void *upsert_request(struct pattern *self)
     return request;
 }
 
-static size_t upsert_count(const void *reply, uint64_t key)
+static bool upsert_count(const void *reply, struct tally *tally)
 {
-    return ((const DS(CommitResponse) *)reply)->n_mutation_results;
+    return tally_add(tally, ((const DS(CommitResponse) *)reply)->n_mutation_results);
 }
 
 static void *query_request(struct pattern *self)
@@ -149,13 +190,10 @@ static void *query_request(struct pattern *self)
                       self->options->project, GROUP_ROWS);
 }
 
-static size_t query_count(const void *reply, uint64_t key)
+static bool query_count(const void *reply, struct tally *tally)
 {
     const DS(QueryResultBatch) *batch = ((const DS(RunQueryResponse) *)reply)->batch;
-    size_t count = 0;
-    for (size_t i = 0; batch && i < batch->n_entity_results; i++)
-        count += entity_is(batch->entity_results[i]->entity, key + i);
-    return count;
+    return batch && entities_count(batch->entity_results, batch->n_entity_results, tally);
 }
 
 /* ---- Bigtable ---- */
@@ -195,18 +233,25 @@ static void *read_request(struct pattern *self)
     return request;
 }
 
-/* Whether the chunk begins this row. */
-static bool chunk_is(const BT(ReadRowsResponse__CellChunk) * chunk, uint64_t key)
-{
-    size_t len = chunk->value.len;
-    return number_is(chunk->row_key, key) && len > 0 && len <= WORKLOAD_VALUE_BYTES_MAX &&
-           memcmp(chunk->value.data, value_of(key), len) == 0;
-}
-
-static size_t read_count(const void *message, uint64_t key)
+/* A row has one cell, which may come in several chunks. */
+static bool rows_count(const void *message, struct tally *tally)
 {
     const BT(ReadRowsResponse) *reply = message;
-    return reply->n_chunks > 0 && chunk_is(reply->chunks[0], key);
+    for (size_t i = 0; i < reply->n_chunks; i++) {
+        const BT(ReadRowsResponse__CellChunk) *chunk = reply->chunks[i];
+        size_t len = chunk->value.len;
+        if ((tally->cell_at == 0 && !number_is(chunk->row_key, tally->key)) ||
+            len > tally->value_bytes - tally->cell_at ||
+            !base_bytes_eq(ch_bytes_of(chunk->value),
+                           base_bytes(value_of(tally->key) + tally->cell_at, len)))
+            return false;
+        tally->cell_at += len;
+        if (tally->cell_at == tally->value_bytes) {
+            tally->cell_at = 0;
+            tally_add(tally, 1);
+        }
+    }
+    return true;
 }
 
 /* The range has an end, because Google's emulator collects all of its rows before it sends one. */
@@ -222,15 +267,6 @@ static void *scan_request(struct pattern *self)
     request->rows->row_ranges = BASE_NEW(self->arena, BT(RowRange) *);
     request->rows->row_ranges[request->rows->n_row_ranges++] = range;
     return request;
-}
-
-static size_t scan_count(const void *message, uint64_t key)
-{
-    const BT(ReadRowsResponse) *reply = message;
-    size_t count = 0;
-    for (size_t i = 0; i < reply->n_chunks; i++)
-        count += chunk_is(reply->chunks[i], key + count);
-    return count;
 }
 
 static void *write_request(struct pattern *self)
@@ -262,13 +298,13 @@ static void *fill_rows_request(struct pattern *self)
     return request;
 }
 
-static size_t fill_rows_count(const void *message, uint64_t key)
+static bool fill_rows_count(const void *message, struct tally *tally)
 {
     const BT(MutateRowsResponse) *reply = message;
     size_t count = 0;
     for (size_t i = 0; i < reply->n_entries; i++)
         count += !reply->entries[i]->status || reply->entries[i]->status->code == BASE_OK;
-    return count;
+    return tally_add(tally, count);
 }
 
 /* ---- workloads ---- */
@@ -281,8 +317,8 @@ static const struct operation OPERATIONS[] = {
     { "query", query_request, query_count, GROUP_ROWS, RANDOM_ROWS },
     { "create-table", create_table_request, any_reply, 1, ONCE },
     { "fill-rows", fill_rows_request, fill_rows_count, WORKLOAD_FILL_ROWS, EVERY_ROW },
-    { "read", read_request, read_count, 1, RANDOM_ROWS },
-    { "scan", scan_request, scan_count, SCAN_ROWS, RANDOM_ROWS },
+    { "read", read_request, rows_count, 1, RANDOM_ROWS },
+    { "scan", scan_request, rows_count, SCAN_ROWS, RANDOM_ROWS },
     { "write", write_request, any_reply, 1, RANDOM_ROWS },
     { "change", change_request, any_reply, 1, RANDOM_ROWS },
     { NULL },
@@ -360,14 +396,15 @@ static void next(void *arg, struct call *call, uint64_t *position, struct base_a
 static bool check(void *arg, const struct call *call, struct base_arena *scratch)
 {
     const struct pattern *self = arg;
-    size_t results = 0;
+    struct tally tally = { .key = call->key, .value_bytes = (size_t)self->options->value_bytes };
     struct base_bytes rest = base_buf_bytes(&call->reply), message;
     while (call_take_message(&rest, &message)) {
         ProtobufCMessage *reply;
         bench_must(ch_proto_decode(self->method->reply, message, scratch, &reply));
-        results += self->operation->count(reply, call->key + results);
+        if (!self->operation->count(reply, &tally))
+            return false;
     }
-    return rest.len == 0 && results == self->operation->results;
+    return rest.len == 0 && tally.cell_at == 0 && tally.results == self->operation->results;
 }
 
 /* NULL: there is no such operation. */

@@ -55,7 +55,7 @@ Without --suites, these choose what is measured:
   --flood-operation lookup        or empty, upsert, query
   --flood-connections 8
   --flood-outstanding 256         on each connection
-  --flood-value-bytes 100
+  --flood-value-bytes 100         of its upserts
 With or without --suites:
   --rounds 5
   --seconds 0.9                   of one round; 0.6 with --suites

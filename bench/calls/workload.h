@@ -19,6 +19,10 @@ struct workload_options {
     long value_bytes, accounts;
     bool postgres;
     long update_percent; /* of the calls of steady-mixed */
+    /* Unless it is 0, every order was repriced at or after this Unix time, so an older version is a
+     * wrong answer. For steady-mixed that holds only of the orders that it has repriced itself. */
+    long repriced_since_s;
+    bool has_no_writers; /* so all calls of steady-sum or steady-top must get the same answer */
 };
 
 /* A positive id for each number, scattered like the ids that Datastore allocates. */
@@ -41,6 +45,9 @@ struct workload {
      * status, and sets the next request if the operation continues. Such a workload gets one
      * operation with STAGE_RESET before the run, and one with STAGE_AUDIT after it. */
     enum progress (*proceed)(void *self, struct call *call, struct base_arena *scratch);
+    /* NULL, or a number that stands for the answers, which the report has. It is for answers that
+     * only the parent can check, because they depend on the writes of other runs. */
+    const int64_t *digest;
 };
 
 /* Each makes a workload that lives in the arena, and borrows the options. False: it has no such
@@ -58,7 +65,8 @@ bool sessions_open(struct base_arena *arena, const struct workload_options *opti
 bool vectors_open(struct base_arena *arena, const struct workload_options *options,
                   struct workload *workload);
 
-/* Fails unless the file has each order once, with the right content. */
+/* Fails unless the file has each order once, with the right content. It prints a line of JSON with
+ * the digests that steady-sum and steady-top have on those orders. */
 struct base_status orders_check_export(const struct workload_options *options, const char *path);
 
 #endif

@@ -16,6 +16,7 @@ class Timeline {
   errors = [];
   stages = [];
   stops = [];
+  begun = Math.floor(now()) - 1; // All updates of the generators come after this, even by their coarser clock.
 
   constructor(cluster) {
     this.cluster = cluster;
@@ -24,7 +25,8 @@ class Timeline {
   // `role` is "probe", "load" or "spike". The latency of a spike is not shown, because it is mostly its own backlog.
   // Returns a function that stops the generator, and waits for its open calls.
   start(role, flags) {
-    const child = spawn(...this.cluster.generator({ operation: 'steady-mixed', timeline: true, retry: true, ...flags }), { stdio: ['ignore', 'pipe', 'inherit'] });
+    const mixed = { operation: 'steady-mixed', timeline: true, retry: true, 'repriced-since': this.begun };
+    const child = spawn(...this.cluster.generator({ ...mixed, ...flags }), { stdio: ['ignore', 'pipe', 'inherit'] });
     let from = now();
     readline.createInterface(child.stdout).on('line', line => {
       const [kind, ...words] = line.split(' '), to = now(), [done, slowest, ago] = words.map(Number);

@@ -8,13 +8,21 @@
  * --worn N: before it, N tasks that are due earlier are inserted and deleted, many at once: what is
  * measured then is a queue that has been in use for long.
  *
- * Ends with 1 when a task was taken twice or not at all, a call failed, or a line's p99 is over the
- * maximum given. */
+ * Ends with 1 when a task was taken twice or not at all, a call failed or found other tasks than
+ * the first ones, or a line's p99 is over the maximum given. */
+#include <sys/param.h>
+
 #include "entities.h"
 
 #define PROJECT "queue"
 
-enum { WRITTEN_TOGETHER = 500, TENTHS = 10, FAILURES_MAX = 100 };
+enum { WRITTEN_TOGETHER = 500, TENTHS = 10, FAILURES_MAX = 100, DUE_STRIDE = 7919 };
+
+struct task {
+    uint8_t taken;     /* how often */
+    bool is_claimed;   /* its deletion has been sent, so a query may miss it */
+    uint64_t taken_as; /* the bench's `done` just after it was taken, or 0 */
+};
 
 struct bench {
     const char *target;
@@ -24,7 +32,8 @@ struct bench {
     DS(RunQueryRequest) * first_tasks;
     struct ch_histogram *find, *take; /* of this tenth */
     ch_time tenth_began;
-    uint8_t *taken; /* by the task's number: how often */
+    struct task *by_due;
+    int64_t unclaimed; /* all tasks that are due before this are claimed */
     uint64_t done, contended, failed;
     int64_t next, end; /* of the tasks written now */
     bool deletes;
@@ -36,6 +45,11 @@ static void failed(struct bench *bench, const char *what, struct base_status sta
     if (!bench->failed++)
         printf("  first failure: %s: %s\n", what, base_status_text(&status));
     base_status_free(&status);
+}
+
+static int64_t due_of(const struct bench *bench, int64_t number)
+{
+    return number < bench->tasks ? number * DUE_STRIDE % bench->tasks : -number;
 }
 
 static DS(Key) * make_key(struct base_arena *arena, int64_t number)
@@ -57,8 +71,7 @@ static DS(Mutation) * make_deletion(struct base_arena *arena, int64_t number)
 static DS(Mutation) * make_task(struct bench *bench, struct base_arena *arena, int64_t number)
 {
     DS(Mutation) *task = ds_upsert(arena, make_key(arena, number), 1);
-    int64_t due = number < bench->tasks ? number * 7919 % bench->tasks : -number;
-    ds_property(arena, task, "due", ds_integer(arena, due));
+    ds_property(arena, task, "due", ds_integer(arena, due_of(bench, number)));
     task->operation_case = DS_IS(MUTATION__OPERATION_INSERT);
     return task;
 }
@@ -86,6 +99,32 @@ static void write_tasks(void *arg)
 
 /* ---- taking ---- */
 
+static int64_t first_unclaimed(const struct bench *bench, int64_t due)
+{
+    while (due < bench->tasks && bench->by_due[due].is_claimed)
+        due++;
+    return due;
+}
+
+/* The batch must be in order, have no task that was among the first `done` to be taken, and leave
+ * out only claimed ones. */
+static bool is_right(struct bench *bench, const DS(QueryResultBatch) * batch, uint64_t done)
+{
+    int64_t last = -1;
+    bench->unclaimed = first_unclaimed(bench, bench->unclaimed);
+    for (size_t i = 0; i < batch->n_entity_results; i++) {
+        int64_t due = due_of(bench, batch->entity_results[i]->entity->key->path[0]->id - 1);
+        if (due <= last || due > first_unclaimed(bench, MAX(bench->unclaimed, last + 1)))
+            return false;
+        if (bench->by_due[due].taken_as && bench->by_due[due].taken_as <= done)
+            return false;
+        last = due;
+    }
+    return batch->n_entity_results == (size_t)bench->limit ||
+           batch->more_results == DS_IS(QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__NOT_FINISHED) ||
+           first_unclaimed(bench, MAX(bench->unclaimed, last + 1)) == bench->tasks;
+}
+
 /* One of the first tasks; -1: there are none. */
 static CH_WAITS struct base_status find(struct bench *bench, struct base_arena *arena,
                                         int64_t *number)
@@ -93,6 +132,7 @@ static CH_WAITS struct base_status find(struct bench *bench, struct base_arena *
     DS(RunQueryRequest) request = *bench->first_tasks;
     DS(Query) query = *request.query;
     const DS(QueryResultBatch) * batch;
+    uint64_t done = bench->done;
     request.query = &query;
     *number = -1;
     do {
@@ -103,6 +143,8 @@ static CH_WAITS struct base_status find(struct bench *bench, struct base_arena *
         query.start_cursor = batch->end_cursor;
     } while (!batch->n_entity_results &&
              batch->more_results == DS_IS(QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__NOT_FINISHED));
+    if (!is_right(bench, batch, done))
+        return base_status_make(BASE_DATA_LOSS, "the query's results are not the first tasks");
     if (batch->n_entity_results) {
         size_t one = ch_random_below(bench->env, batch->n_entity_results);
         *number = batch->entity_results[one]->entity->key->path[0]->id - 1;
@@ -122,6 +164,7 @@ static CH_WAITS struct base_status take(struct bench *bench, struct base_arena *
     *gone = ((DS(LookupResponse) *)reply)->n_found == 0;
     if (!*gone) /* else an empty commit ends the transaction */
         commit->mutations[commit->n_mutations++] = deletion;
+    bench->by_due[due_of(bench, number)].is_claimed |= !*gone;
     struct base_status status =
         ch_client_call(bench->client, DS_METHOD(COMMIT), commit, NULL, arena, &reply);
     if (status.code == BASE_ABORTED) {
@@ -179,8 +222,10 @@ static void work(void *arg)
             bench->contended++;
         } else {
             ch_observe(bench->take, (uint64_t)(ch_now(bench->env) - found));
-            bench->taken[number]++;
-            if (++bench->done * TENTHS % (uint64_t)bench->tasks < TENTHS)
+            struct task *task = &bench->by_due[due_of(bench, number)];
+            task->taken++;
+            task->taken_as = ++bench->done;
+            if (bench->done * TENTHS % (uint64_t)bench->tasks < TENTHS)
                 print_tenth(bench);
         }
     }
@@ -213,7 +258,7 @@ static int bench_main(struct ch_env *env, void *arg)
                    "{'projectId': '" PROJECT "', 'query': {'kind': [{'name': 'Task'}], "
                    "'order': [{'property': {'name': 'due'}}], 'limit': %ld}}",
                    bench->limit);
-    bench->taken = calloc(1, (size_t)bench->tasks);
+    bench->by_due = base_calloc((size_t)bench->tasks, sizeof(struct task));
     if (bench->worn) {
         write_all(bench, "inserted", bench->tasks, bench->tasks + bench->worn, false);
         write_all(bench, "deleted", bench->tasks, bench->tasks + bench->worn, true);
@@ -224,12 +269,12 @@ static int bench_main(struct ch_env *env, void *arg)
     bench->tenth_began = ch_now(env);
     bench_side_by_side(bench->workers, work, bench);
     for (long i = 0; i < bench->tasks; i++)
-        wrong += bench->taken[i] != 1;
+        wrong += bench->by_due[i].taken != 1;
     printf("%llu tasks were not taken exactly once, %llu calls failed\n", (unsigned long long)wrong,
            (unsigned long long)bench->failed);
     ch_histogram_free(bench->find);
     ch_histogram_free(bench->take);
-    free(bench->taken);
+    free(bench->by_due);
     base_arena_free(&arena);
     ch_client_free(bench->client);
     return wrong || bench->failed || bench->slow;
@@ -244,8 +289,9 @@ int main(int argc, char **argv)
         { "--p99-max-ms", &bench.p99_max_ms }, { NULL },
     };
     if (!bench_flags(argc, argv, flags, &bench.target) || !bench.target || bench.tasks < TENTHS ||
-        bench.workers < 1 || bench.limit < 1)
+        bench.tasks % DUE_STRIDE == 0 || bench.workers < 1 || bench.limit < 1)
         return bench_usage("bench_queue HOST:PORT [--tasks N] [--workers N] [--limit N] "
-                           "[--p99-max-ms N] [--worn N]");
+                           "[--p99-max-ms N] [--worn N]\n"
+                           "The number of tasks must not be a multiple of 7919.");
     return ch_env_run(bench_main, &bench);
 }

@@ -31,19 +31,22 @@ static CH_WAITS void pass_time(ch_time ns)
     ch_sleep_until(env, ch_in(env, ns));
 }
 
-/* Repeats a call about the first table until it succeeds. */
+/* Repeats a call about the first table until it succeeds. Its reply must be that table. */
 static CH_WAITS void ask(const struct ch_method *method, const char *more_json)
 {
     struct base_arena arena = { 0 };
     const char *json =
         base_arena_printf(&arena, "{\"name\": \"" TABLE_FORMAT "\"%s}", (size_t)0, more_json);
     ProtobufCMessage *request;
-    void *reply;
+    void *reply = NULL;
     bench_must(ch_proto_from_json(method->request, base_bytes_str(json), &arena, &request));
     while (base_status_drop(ch_client_call(master, method, request, NULL, &arena, &reply)) !=
                BASE_OK &&
            !ch_cancelled())
         pass_time(200 * CH_MS);
+    const Google__Bigtable__Admin__V2__Table *table = reply;
+    const char *name = base_arena_printf(&arena, TABLE_FORMAT, (size_t)0);
+    BASE_ASSERT(ch_cancelled() || base_bytes_eq_str(ch_bytes_of(table->name), name));
     base_arena_free(&arena);
 }
 

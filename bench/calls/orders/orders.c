@@ -49,8 +49,12 @@ struct orders {
     const struct order_dialect *dialect;
     const struct mix *mix;
     int64_t sum, begun_us, updates;
-    bool *is_updated;                     /* by id: an update of this run has been acknowledged */
-    int64_t loaded[CITIES][STATUS_COUNT]; /* the numbers of orders, for ORDER_JOIN */
+    /* Of the last answer: the sum, or the sum of the top orders' totals. */
+    int64_t digest;
+    /* By id: a repricing of this run has been acknowledged. */
+    bool *is_updated;
+    /* The numbers of loaded orders, for ORDER_JOIN. */
+    int64_t loaded[CITIES][STATUS_COUNT];
     struct order_answer answer;
     unsigned short random[3];
 };
@@ -111,7 +115,19 @@ struct order order_make(long rows, int64_t id, int64_t updated)
     return order;
 }
 
+static bool is_stale(const struct workload_options *options, const struct order *order)
+{
+    return options->repriced_since_s &&
+           order->updated < REPRICED_US + options->repriced_since_s * 1000000;
+}
+
 /* ---- calls ---- */
+
+/* The id of the order at this place of a call that reprices. */
+static int64_t repriced_id(const struct orders *self, const struct call *call, size_t place)
+{
+    return 1 + (int64_t)((call->key + place) * PRIME % (uint64_t)self->options->rows);
+}
 
 static void call_choose(struct orders *self, struct call *call, uint64_t *position)
 {
@@ -146,7 +162,7 @@ static void next(void *arg, struct call *call, uint64_t *position, struct base_a
         int64_t id = (int64_t)(call->key + i);
         int64_t at = call->verb == ORDER_UPDATE ? self->begun_us + self->updates++ : LOADED_US + id;
         if (call->verb == ORDER_REPRICE) {
-            id = 1 + (int64_t)((uint64_t)id * PRIME % (uint64_t)self->options->rows);
+            id = repriced_id(self, call, i);
             at = REPRICED_US + self->begun_us + self->updates++;
         }
         orders[i] = order_make(self->options->rows, id, at);
@@ -162,7 +178,7 @@ static bool belongs(const struct orders *self, const struct call *call, size_t p
 {
     const struct order *order = &self->answer.orders[place];
     uint64_t rows = (uint64_t)self->options->rows, id = (uint64_t)order->id;
-    if (call->follows_update && order->updated < self->begun_us)
+    if ((call->follows_update || !self->mix->is_mixed) && is_stale(self->options, order))
         return false;
     if (call->verb == ORDER_LOOKUP)
         return id == call->key + place;
@@ -178,6 +194,13 @@ static bool belongs(const struct orders *self, const struct call *call, size_t p
                                            : order[-1].total > order->total;
 }
 
+static bool digest_take(struct orders *self, int64_t digest)
+{
+    bool has_changed = self->digest && self->digest != digest;
+    self->digest = digest;
+    return !has_changed || !self->options->has_no_writers;
+}
+
 static bool check(void *arg, const struct call *call, struct base_arena *scratch)
 {
     struct orders *self = arg;
@@ -188,19 +211,23 @@ static bool check(void *arg, const struct call *call, struct base_arena *scratch
     if (call->verb == ORDER_JOIN)
         return answer->number == *loaded_like(self, (int64_t)call->key);
     if (call->verb == ORDER_SUM && self->mix->is_steady)
-        return answer->number > 0 && answer->number % PRICE_STEP == self->sum % PRICE_STEP;
+        return answer->number > 0 && answer->number % PRICE_STEP == self->sum % PRICE_STEP &&
+               digest_take(self, answer->number);
     if (call->verb == ORDER_COUNT || call->verb == ORDER_SUM)
         return answer->number == (call->verb == ORDER_SUM ? self->sum : self->options->rows);
     if (answer->number != (int64_t)call->count)
         return false;
-    if (call->verb == ORDER_UPDATE)
-        self->is_updated[call->key] = true;
+    for (size_t i = 0; call->verb == ORDER_REPRICE && i < call->count; i++)
+        self->is_updated[repriced_id(self, call, i)] = true;
     if (order_verb_writes(call->verb))
         return true;
-    for (size_t i = 0; i < call->count; i++)
+    int64_t totals = 0;
+    for (size_t i = 0; i < call->count; i++) {
         if (!belongs(self, call, i))
             return false;
-    return true;
+        totals += answer->orders[i].total;
+    }
+    return call->verb != ORDER_TOP || digest_take(self, totals);
 }
 
 static const struct order_dialect *dialect_of(const struct workload_options *options)
@@ -225,7 +252,7 @@ bool orders_open(struct base_arena *arena, const struct workload_options *option
         self->sum += total_of(id);
     for (int64_t id = 1; mix->verb == ORDER_JOIN && id <= options->rows; id++)
         ++*loaded_like(self, id);
-    *workload = (struct workload){ self, 0, next, check, NULL };
+    *workload = (struct workload){ self, 0, next, check, .digest = &self->digest };
     if (mix->keys == EVERY_ORDER)
         workload->calls = howmany(rows, LOAD_ORDERS);
     else if (mix->keys == EVERY_BLOCK)
@@ -235,6 +262,18 @@ bool orders_open(struct base_arena *arena, const struct workload_options *option
 
 /* ---- exports ---- */
 
+/* `orders` has the number of orders with each total. */
+static void digests_print(const int64_t orders[TOTAL_MAX])
+{
+    int64_t sum = 0, top = 0, places = TOP_ORDERS;
+    for (int64_t total = TOTAL_MAX - 1; total >= 0; total--) {
+        sum += total * orders[total];
+        top += total * MIN(places, orders[total]);
+        places -= MIN(places, orders[total]);
+    }
+    printf("{\"sum\": %" PRId64 ", \"top\": %" PRId64 "}\n", sum, top);
+}
+
 struct base_status orders_check_export(const struct workload_options *options, const char *path)
 {
     FILE *file = fopen(path, "r");
@@ -242,13 +281,18 @@ struct base_status orders_check_export(const struct workload_options *options, c
         return base_status_errno(errno, path);
     long rows = options->rows, lines = 0;
     bool *is_seen = base_calloc((size_t)rows + 1, sizeof(bool)), is_right = true;
+    int64_t *with_total = base_calloc(TOTAL_MAX, sizeof(int64_t));
     for (char line[2000]; is_right && fgets(line, sizeof(line), file); lines++) {
         struct order order;
         is_right = dialect_of(options)->parse(rows, line, &order) && order.id >= 1 &&
-                   order.id <= rows && !is_seen[order.id];
-        if (is_right)
+                   order.id <= rows && !is_seen[order.id] && !is_stale(options, &order);
+        if (is_right) {
             is_seen[order.id] = true;
+            with_total[order.total]++;
+        }
     }
+    digests_print(with_total);
+    free(with_total);
     free(is_seen);
     fclose(file);
     if (!is_right)

@@ -37,12 +37,13 @@ const flagsOf = (side, operation) => side.flags({
 const compactsLate = side => side.build && side.rows >= WAITING_ROWS_MIN;
 const defers = (side, operation) => WRITING.includes(operation) && { quietSeconds: compactsLate(side) && BULK.includes(operation) ? BULK_QUIET_S : 0 };
 
-async function measureExport(side) {
+// The result also has the `digests` of the exported orders. `flags` are for their check.
+async function measureExport(side, flags) {
   const file = `${side.data.dir}/export.jsonl`;
   try {
     const result = await measureCommand(side, () => side.exportTo(file));
-    await execute(options.generator, generatorArguments({ 'check-export': file, rows: side.rows, postgres: !side.build }));
-    return result;
+    const { stdout } = await execute(options.generator, generatorArguments({ 'check-export': file, rows: side.rows, postgres: !side.build, ...flags }));
+    return { ...result, digests: JSON.parse(stdout) };
   } finally {
     fs.rmSync(file, { force: true });
   }

@@ -8,11 +8,15 @@ const options = require('../options');
 const { reading, usedSince, measureCalls } = require('../orders/measure');
 const { measureExport } = require('../orders/suite');
 const { sum } = require('../report');
+const { PROJECT } = require('../strata');
 const { record } = require('./report');
 
 const COMMIT_ROWS = 20, WRITERS = 8, READERS = 32, POLLS_MAX = 100, TTL_EVERY_S = 2, ENDLESS_S = 1e6;
 
-const flagsOf = (side, operation, flags) => side.flags({ operation, cold: true, retry: true, outstanding: 1, ...flags });
+// The generator's checks depend on these. suite.js sets `repricedSince` once every order has been updated.
+// A side has `answers` during a round of reads without writers.
+const knownOf = side => ({ 'repriced-since': side.repricedSince, 'no-writers': side.answers !== undefined });
+const flagsOf = (side, operation, flags) => side.flags({ operation, cold: true, retry: true, outstanding: 1, ...knownOf(side), ...flags });
 const run = (side, operation, flags, ...deferred) => measureCalls(side, flagsOf(side, operation, flags), ...deferred);
 const runLightly = (side, read, flags) => run(side, `steady-${read}`, { outstanding: READERS, rate: options['read-rate'], ...flags });
 const cpuOf = result => sum(Object.values(result.kinds));
@@ -36,14 +40,28 @@ async function watchCores(side, seconds) {
 // The writers' CPU time is not subtracted, because it falls beside reads: their batches grow.
 async function measureRead(side, read) {
   const light = ['lookup', 'query', 'top'].includes(read) ? await runLightly(side, read) : undefined;
-  const full = await (read === 'export' ? measureExport(side) : run(side, `steady-${read}`, { outstanding: light ? READERS : 1 }));
+  const full = await (read === 'export' ? measureExport(side, knownOf(side)) : run(side, `steady-${read}`, { outstanding: light ? READERS : 1 }));
+  side.answers?.push(full.digests ?? { [read]: full.digest }, { [read]: light?.digest });
   return {
     'CPU, us': cpuOf(full) * 1e6 / full.done, 'time, us': full.seconds * 1e6 / full.done,
     'light p50, us': light?.p50_us, 'light p99, us': light?.p99_us };
 }
 
 async function readRound(side, phase) {
+  side.answers = phase === 'beside' ? undefined : [];
   for (const read of options.operations) record(side, `${phase} ${read}`, await measureRead(side, read));
+  if (side.answers) await compareWithExport(side);
+  side.answers = undefined;
+}
+
+// The totals depend on when the orders were updated. An export reads them from the entities, and the sum and the top ten from an index.
+async function compareWithExport(side) {
+  const reads = ['sum', 'top'].filter(read => options.operations.includes(read));
+  if (reads.length && !options.operations.includes('export')) side.answers.push((await measureExport(side, knownOf(side))).digests);
+  for (const read of reads) {
+    const numbers = new Set(side.answers.flatMap(answer => answer[read] ?? []));
+    if (numbers.size !== 1) throw new Error(`the ${read} is wrong: the queries and the export have ${[...numbers].join(' and ')}`);
+  }
 }
 
 async function readRounds(side, phase) {
@@ -83,9 +101,13 @@ async function sessions(side) {
   const { done, seconds } = await run(side, 'sessions-insert', { outstanding: WRITERS, seconds: options['session-seconds'] });
   const inserted = done * COMMIT_ROWS, deleted = side.expired(), end = process.uptime();
   while (side.expired() < inserted && process.uptime() < end + seconds) await sleep(500);
+  const left = inserted - side.expired();
   record(side, 'sessions', {
     'inserts/s': inserted / seconds, 'deletions/s': deleted / seconds, 'deleted/inserted': deleted / inserted,
-    'seconds later': process.uptime() - end, 'left then': inserted - side.expired() });
+    'seconds later': process.uptime() - end, 'left then': left });
+  // The figures come from a metric, so a count confirms that those sessions are gone.
+  const stored = side.cluster.aggregate(PROJECT, 'COUNT(*)', 'Session');
+  if (stored > Math.max(0, left)) throw new Error(`the number of deletions is wrong: ${stored} sessions are left instead of ${left}`);
 }
 
 // du fails if a file is deleted meanwhile, and still prints the sum.

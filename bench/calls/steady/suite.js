@@ -70,10 +70,12 @@ async function age(side) {
   side.beforeUpdates = reading(side);
   let seconds = 0;
   for (let pass = 1; pass <= side.passes; pass++) {
+    const begun = Math.floor(Date.now() / 1000) - 1; // The generator reads a coarser clock.
     while (side.updates < pass * side.rows) {
       if (secondsFree() < 1 || pass === side.passes) await finishWaiting();
       seconds += (await update(side, { calls: (pass * side.rows - side.updates) / COMMIT_ROWS, seconds: secondsFree() })).seconds;
     }
+    side.repricedSince = begun;
     record(side, pass < side.passes ? 'updates so far' : 'updates', {
       'of each order': pass, 'updates/s': side.updates / seconds, 'CPU, us': cpuOf(await usedSince(side, side.beforeUpdates)) * 1e6 / side.updates });
   }

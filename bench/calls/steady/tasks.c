@@ -69,31 +69,39 @@ static void poll_encode(const struct tasks *self, struct call *call, struct base
 
 /* ---- replies ---- */
 
-static int64_t sum_of_polled_ids(const struct tasks *self, const struct call *call,
-                                 struct base_arena *scratch)
+/* Whether this is the lowest id of a pending task after *last, which it then becomes. */
+static bool is_next_pending(const struct tasks *self, int64_t id, int64_t *last)
 {
-    struct base_bytes rest = base_buf_bytes(&call->reply), message;
-    int64_t sum = 0;
-    if (self->options->postgres) {
-        for (const char *line = (const char *)rest.data; *line; line = strchr(line, '\n') + 1)
-            sum += strtoll(line, NULL, 10);
-    } else if (call_take_message(&rest, &message)) {
-        ProtobufCMessage *reply;
-        bench_must(ch_proto_decode(DS_METHOD(RUN_QUERY)->reply, message, scratch, &reply));
-        const DS(QueryResultBatch) *batch = ((DS(RunQueryResponse) *)reply)->batch;
-        for (size_t i = 0; batch && i < batch->n_entity_results; i++)
-            sum += batch->entity_results[i]->entity->key->path[0]->id;
-    }
-    return sum;
+    int64_t lowest = INT64_MAX;
+    for (uint64_t i = 0; i < PENDING_TASKS; i++)
+        if (workload_scattered_id(self->finished + i) > *last)
+            lowest = MIN(lowest, workload_scattered_id(self->finished + i));
+    *last = id;
+    return id == lowest;
 }
 
 static bool poll_is_right(const struct tasks *self, const struct call *call,
                           struct base_arena *scratch)
 {
-    int64_t sum = 0;
-    for (uint64_t i = 0; i < PENDING_TASKS; i++)
-        sum += workload_scattered_id(self->finished + i);
-    return sum == sum_of_polled_ids(self, call, scratch);
+    struct base_bytes rest = base_buf_bytes(&call->reply), message;
+    int64_t last = 0;
+    size_t count = 0;
+    if (self->options->postgres) {
+        for (const char *line = (const char *)rest.data; *line; line = strchr(line, '\n') + 1)
+            count += is_next_pending(self, strtoll(line, NULL, 10), &last);
+    } else if (call_take_message(&rest, &message)) {
+        ProtobufCMessage *reply;
+        bench_must(ch_proto_decode(DS_METHOD(RUN_QUERY)->reply, message, scratch, &reply));
+        const DS(QueryResultBatch) *batch = ((DS(RunQueryResponse) *)reply)->batch;
+        for (size_t i = 0; batch && i < batch->n_entity_results; i++) {
+            const DS(Entity) *task = batch->entity_results[i]->entity;
+            if (!is_next_pending(self, task->key->path[0]->id, &last) || task->n_properties != 1 ||
+                task->properties[0]->value->integer_value != STATE_PENDING)
+                return false;
+            count++;
+        }
+    }
+    return count == PENDING_TASKS;
 }
 
 /* ---- operations ---- */
