@@ -18,6 +18,7 @@
 #include "base/codec.h"
 #include "chassis/combine.h"
 #include "chassis/degraded.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "code.h"
 
@@ -308,6 +309,7 @@ static CH_WAITS void ask_enough(struct race *race)
         if (race->count == 1) {
             ask_main(source);
         } else if (goes_alone(race, source)) {
+            ch_sim_probe(race->fetch->fetcher->env, "blockstore read on the caller's fiber");
             source->deadline = MIN(source->deadline, race->asked_at + PATIENCE_MS * CH_MS);
             ask_main(source);
         } else {
@@ -371,6 +373,8 @@ static void finish(struct race *race, uint32_t part, ch_time begin, uint8_t *out
             overtaken = true;
         }
     }
+    if (overtaken)
+        ch_sim_probe(fetcher->env, "blockstore hedged read won");
     blk__hedge_note(race->hedge, now - begin, race->hedged && overtaken);
     if (parts[DIRECT]) {
         if (parts[DIRECT] != out)

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "client_int.h"
 #include "durable.h"
 
@@ -373,6 +374,8 @@ static size_t cut_pieces(struct blk_reader *reader, const struct layout *layout,
                          size_t max, size_t *covered)
 {
     size_t n = 0;
+    size_t most =
+        ch_sim_threshold(reader->env, "blockstore read bytes", 1 << 10, BLK_MESSAGE_BYTES);
     *covered = 0;
     for (size_t i = layout->count;
          i-- > 0;) { /* two blocks may have the same byte: the later one gives it */
@@ -387,7 +390,7 @@ static size_t cut_pieces(struct blk_reader *reader, const struct layout *layout,
                 left = layout->blocks[k].start - offset;
         how.block = b->told;
         while (left > 0 && n < max) {
-            size_t take = left < BLK_MESSAGE_BYTES ? left : BLK_MESSAGE_BYTES;
+            size_t take = left < most ? left : most;
             pieces[n++] = (struct piece){ reader, how, in, take, data, BASE_STATUS_OK };
             in += take;
             data += take;
@@ -418,6 +421,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_some(struct blk_reader *
     if (n == 1) {
         piece_main(&pieces[0]);
     } else if (n > 1) {
+        ch_sim_probe(reader->env, "blockstore pieces read in parallel");
         struct ch_gather gather;
         ch_gather_init(&gather, "read pieces");
         for (size_t i = 0; i < n; i++)

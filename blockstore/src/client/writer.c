@@ -15,6 +15,7 @@
  * writer. */
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "writer_int.h"
 
 /* ---- the window ---- */
@@ -181,7 +182,8 @@ static struct blk_writer *writer_new(struct blk_client *client, const char *path
     w->path = base_strdup(path);
     w->file = opened->file;
     w->epoch = opened->epoch;
-    w->block_bytes = opened->block_bytes;
+    w->block_bytes =
+        ch_sim_threshold(client->env, "blockstore block bytes", 4 << 10, opened->block_bytes);
     w->replicas = opened->replicas;
     w->appended = w->acked = opened->length;
     blk__window_init(&w->window, opened->length);

@@ -30,6 +30,7 @@
  * other block, and the writer breaks when it loses the quorum. */
 #include <stdio.h>
 
+#include "chassis/sim.h"
 #include "writer_int.h"
 #include "base/backoff.h"
 #include "chassis/usage.h"
@@ -259,6 +260,7 @@ void blk__wblock_end(struct blk__wblock *block, uint64_t end)
 
 static void switch_to_spare(struct blk_writer *w)
 {
+    ch_sim_probe(w->env, "blockstore spare block taken");
     blk__wblock_end(w->current, w->current->acked);
     w->current = w->spare;
     w->spare = 0;

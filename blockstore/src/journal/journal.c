@@ -15,6 +15,7 @@
  * Failure: after a failed write every entry, now and later, gets done(false). */
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "journal_int.h"
 #include "chassis/usage.h"
 
@@ -173,6 +174,8 @@ static CH_WAITS struct base_status write_batch(struct blk__journal *j, struct ba
     struct base_status status = ch_file_write(j->active->file, j->at, parts, k, true);
     ch_observe(j->sync_ns, (uint64_t)(ch_now(j->env) - began));
     ch_observe(j->batch_records, n);
+    if (n > 1)
+        ch_sim_probe(j->env, "blockstore group commit");
     ch_count(j->bytes, padded);
     j->at += padded;
     j->next_batch++;

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 
 #include "base/codec.h"
+#include "chassis/sim.h"
 #include "store_int.h"
 #include "chassis/usage.h"
 
@@ -28,6 +29,7 @@ static void put(struct blk__extent *extent)
         record->payload = base_bytes(extent->note, sizeof extent->note);
         record->payload_crc = base_crc32c(0, extent->note, sizeof extent->note);
         extent->in_file = true;
+        ch_sim_probe(extent->store->env, "blockstore direct append");
     }
     blk__journal_put(extent->store->journal, &extent->entry, false);
 }

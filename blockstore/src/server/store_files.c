@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "chassis/sim.h"
 #include "store_int.h"
 
 enum { OPEN_FILES_MAX = 256 };
@@ -25,6 +26,7 @@ static CH_WAITS void close_one(struct blk__store *store)
     TAILQ_FOREACH(r, &store->files, file_link)
     {
         if (r->file_users == 0 && !r->unsynced) {
+            ch_sim_probe(store->env, "blockstore open file evicted");
             blk__replica_file_close(store, r);
             return;
         }
@@ -57,7 +59,8 @@ struct base_status blk__replica_file(struct blk__store *store, struct blk__repli
                                      struct ch_file **file)
 {
     if (!r->file) {
-        if (store->open_files >= OPEN_FILES_MAX)
+        if (store->open_files >=
+            ch_sim_threshold(store->env, "blockstore open files", 2, OPEN_FILES_MAX))
             close_one(store);
         struct ch_file *opened = 0;
         struct base_status status;

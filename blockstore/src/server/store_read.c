@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/codec.h"
+#include "chassis/sim.h"
 #include "store_int.h"
 
 void blk__replica_bad(struct blk__store *store, struct blk__replica *r, uint64_t offset,
@@ -175,8 +176,10 @@ struct base_status blk__store_read(struct blk__store *store, uint64_t block, uin
                                       block, offset, len, r->length);
             break;
         }
-        if (n < len)
+        if (n < len) {
+            ch_sim_probe(store->env, "blockstore read from memory");
             copy_extents(r, offset + n, offset + len, to + n);
+        }
         if (n > 0)
             status = read_file(store, r, offset, n, to, &again);
     }
@@ -204,5 +207,7 @@ bool blk__store_read_unchecked(struct blk__store *store, uint64_t block, uint64_
     }
     blk__replica_unref(r);
     ch_count(store->read_bytes, read ? len : 0);
+    if (read)
+        ch_sim_probe(store->env, "blockstore read without checksums");
     return read;
 }

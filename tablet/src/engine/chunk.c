@@ -9,7 +9,8 @@ enum { CHUNK_OVERHEAD = 24 };
 
 void tab_chunker_init(struct tab_chunker *chunker)
 {
-    *chunker = (struct tab_chunker){ 0 };
+    _Static_assert(TAB_CHUNK_VALUE == TAB_CHUNK_MESSAGE, "one limit stands for both");
+    *chunker = (struct tab_chunker){ .limit = TAB_CHUNK_MESSAGE };
 }
 
 void tab_chunker_destroy(struct tab_chunker *chunker)
@@ -81,9 +82,9 @@ void tab_chunker_cell(struct tab_chunker *chunker, const struct tab_out_cell *ce
 {
     struct base_arena *arena = &chunker->arenas[chunker->arena];
     struct base_bytes rest = cell->value;
-    bool first = true, split = rest.len > TAB_CHUNK_VALUE;
+    bool first = true, split = rest.len > chunker->limit;
     do {
-        size_t len = rest.len < TAB_CHUNK_VALUE ? rest.len : TAB_CHUNK_VALUE;
+        size_t len = rest.len < chunker->limit ? rest.len : chunker->limit;
         cell_chunk *chunk = add_chunk(chunker);
         if (first)
             put_names(chunker, chunk, cell);
@@ -114,14 +115,14 @@ bool tab_chunker_end_row(struct tab_chunker *chunker)
 static size_t next_message(const struct tab_chunker *chunker, bool all)
 {
     /* This runs after each row. Going through all chunks each time would make long scans slow. */
-    if (!all && !chunker->partly && chunker->bytes < TAB_CHUNK_MESSAGE)
+    if (!all && !chunker->partly && chunker->bytes < chunker->limit)
         return 0;
     size_t ready = chunker->count - chunker->first, count = 0, whole = 0, bytes = 0;
     if (ready > 0 && chunker->in_row && chunker->row_has_cells)
         ready--;
-    while (count < ready && (whole == 0 || bytes < TAB_CHUNK_MESSAGE)) {
+    while (count < ready && (whole == 0 || bytes < chunker->limit)) {
         const cell_chunk *chunk = chunker->chunks[chunker->first + count];
-        if (count > 0 && bytes + weight(chunk) > TAB_CHUNK_MESSAGE * 2)
+        if (count > 0 && bytes + weight(chunk) > chunker->limit * 2)
             break;
         bytes += weight(chunk);
         count++;
@@ -131,7 +132,7 @@ static size_t next_message(const struct tab_chunker *chunker, bool all)
         if (chunker->partly) /* the end of a large row waits for nothing */
             return whole;
     }
-    if (!all && chunker->bytes < TAB_CHUNK_MESSAGE)
+    if (!all && chunker->bytes < chunker->limit)
         return 0;
     return whole ? whole : count;
 }
@@ -178,7 +179,7 @@ const Google__Bigtable__V2__ReadRowsResponse *tab_chunker_take(struct tab_chunke
     chunker->partly = !message->chunks[count - 1]->commit_row;
     /* More would be copied again and again. The last message that can be taken always leaves less,
      * so then no chunk points into a lent value any more. */
-    if (chunker->bytes <= TAB_CHUNK_MESSAGE * 2)
+    if (chunker->bytes <= chunker->limit * 2)
         move_rest(chunker);
     return message;
 }

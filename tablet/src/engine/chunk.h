@@ -20,11 +20,13 @@ struct tab_chunker {
     struct base_buf row, family, qualifier; /* of the last chunk */
     bool in_row, row_has_cells;
     bool partly; /* a part of the first row has been taken */
+    /* The bytes of a value's chunk and of a message. A simulation may lower it before any row. */
+    size_t limit;
 };
 void tab_chunker_init(struct tab_chunker *chunker);
 void tab_chunker_destroy(struct tab_chunker *chunker);
 void tab_chunker_begin_row(struct tab_chunker *chunker, struct base_bytes row);
-/* A value over TAB_CHUNK_VALUE is not copied. It is lent until tab_chunker_take has returned NULL,
+/* A value over `limit` is not copied. It is lent until tab_chunker_take has returned NULL,
  * or the row is dropped. */
 void tab_chunker_cell(struct tab_chunker *chunker, const struct tab_out_cell *cell);
 /* True: the row had cells and is committed. */

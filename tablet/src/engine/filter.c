@@ -348,6 +348,7 @@ static void begin_pass(struct tab_filter *filter, struct tab_node *from)
         from = from->all_next;
     filter->deciding = from;
     filter->has_passes = true;
+    filter->shortcuts |= TAB_FILTER_MADE_PASSES;
     for (struct tab_node *node = filter->all; node; node = node->all_next) {
         node->seen = 0;
         node->matched &= node->decided;
@@ -375,6 +376,7 @@ struct base_status tab_filter_step(struct tab_filter *filter, struct tab_row_rea
         begin_pass(filter, filter->deciding->all_next);
     } else if (done) {
         *more = false;
+        reader->shortcuts |= filter->shortcuts;
         return tab_filter_end(filter);
     } else if (filter->lacks_value ||
                (filter->held_cells > HELD_CELLS_MAX && tab__may_begin_passes(filter))) {

@@ -89,6 +89,7 @@ struct tab_filter {
     tab_out_fn *out;
     void *self;
     struct tab_read_hint hint;
+    uint32_t shortcuts; /* those of enum tab_shortcut that it has taken; the reader reports them */
 };
 
 /* Whether the row may still be read again, to decide its conditions by passes. */

@@ -70,6 +70,7 @@ static position in_qualifiers(struct tab_filter *filter, struct tab_node *node, 
     }
     if (!node->spans)
         return at;
+    filter->shortcuts |= TAB_FILTER_SOUGHT_MATCH;
     const struct tab_span *span = &node->spans[BASE_SEARCH(
         i, node->span_count - 1, base_bytes_cmp(node->spans[i].end, at.qualifier) <= 0)];
     return in_bounds((struct tab_bound){ span->start, true },

@@ -180,6 +180,8 @@ static bool admit_cell(struct tab_row_reader *reader, const struct tab_key *key)
     /* An older value of the same cell counts only as a part of an aggregate. */
     if (reader->any_in_column && reader->last_timestamp == key->timestamp_us)
         return reader->family->aggregate && reader->last_live && !deleted(reader, key);
+    /* The garbage rules count versions from the newest, so no seek may have gone back. */
+    BASE_ASSERT(!reader->any_in_column || key->timestamp_us < reader->last_timestamp);
     reader->any_in_column = true;
     reader->last_timestamp = key->timestamp_us;
     reader->last_live =
@@ -268,10 +270,12 @@ void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row)
     base_buf_clear(&reader->scratch);
     tab_key_put_row(&reader->scratch, row);
     struct base_bytes key = base_buf_bytes(&reader->scratch);
-    if (reader->in_row && base_bytes_cmp(key, base_buf_bytes(&reader->row)) > 0)
+    if (reader->in_row && base_bytes_cmp(key, base_buf_bytes(&reader->row)) > 0) {
+        reader->shortcuts |= TAB_SOUGHT_NEAR_ROW;
         tab_merge_advance(reader->merge, key);
-    else
+    } else {
         tab_merge_seek(reader->merge, key);
+    }
     reader->in_row = false;
 }
 
@@ -285,6 +289,7 @@ static CH_WAITS void leave_row(struct tab_row_reader *reader)
     const struct tab_iter *at = tab_merge_at(reader->merge);
     if (!at || !base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
         return;
+    reader->shortcuts |= TAB_SOUGHT_PAST_ROW;
     tab_key_seek_past(&reader->scratch, base_buf_bytes(&reader->row));
     tab_merge_advance(reader->merge, base_buf_bytes(&reader->scratch));
 }
@@ -310,6 +315,7 @@ bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *r
         reader->at_start = !reader->covering || tab_key_seq(at->key) >= reader->row_deleted;
         if (reader->at_start)
             return true;
+        reader->shortcuts |= TAB_SOUGHT_PAST_RANGE;
         tab_merge_skip(reader->merge, encode_row(&reader->scratch, reader->covering->end),
                        reader->row_deleted);
         at = tab_merge_at(reader->merge);
@@ -338,11 +344,13 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
             tab_key_is_change(found) || !enter_row(reader, found) || reader->covering == range ||
             tab_key_seq(found) >= reader->row_deleted)
             break;
+        reader->shortcuts |= TAB_SOUGHT_BEFORE_RANGE;
         range = reader->covering;
         encode_row(&start, range->start);
         tab_key_seek_past(&reader->scratch, base_buf_bytes(&reader->row));
     }
     base_buf_free(&start);
+    reader->shortcuts |= TAB_SOUGHT_BACKWARDS;
     if (reader->in_row)
         tab_merge_seek_found(reader->merge, base_buf_bytes(&reader->row));
     *row = base_buf_bytes(&reader->plain);
@@ -404,8 +412,10 @@ static CH_WAITS void seek_past_dead(struct tab_row_reader *reader, const struct 
 {
     uint64_t below = aim_past_dead(reader, key);
     tab_merge_next(reader->merge);
-    if (below)
-        tab_merge_skip(reader->merge, base_buf_bytes(&reader->scratch), below);
+    if (!below)
+        return;
+    reader->shortcuts |= below == UINT64_MAX ? TAB_SOUGHT_PAST_GARBAGE : TAB_SOUGHT_PAST_DELETED;
+    tab_merge_skip(reader->merge, base_buf_bytes(&reader->scratch), below);
 }
 
 /* Aims at a time in the key's column. False: the reader must step there, because it has yet to see
@@ -439,16 +449,25 @@ static enum course ask(struct tab_row_reader *reader, const struct tab_key *key)
 {
     struct tab_cell_position from = position_of(reader, key);
     struct tab_cell_position need = reader->hint.need(reader->hint.self, from);
-    if (need.kind == TAB_ROW_END)
+    BASE_ASSERT(!tab_cell_position_is_before(&need, &from)); /* a seek only moves forward */
+    if (need.kind == TAB_ROW_END) {
+        reader->shortcuts |= TAB_FILTER_LEFT_ROW;
         return LEAVE_ROW;
-    if (!base_bytes_eq(need.family, from.family))
+    }
+    if (!base_bytes_eq(need.family, from.family)) {
+        reader->shortcuts |= TAB_FILTER_SOUGHT_FAMILY;
         tab_key_seek_family(&reader->scratch, key, need.family);
-    else if (need.kind == TAB_FAMILY_END)
+    } else if (need.kind == TAB_FAMILY_END) {
+        reader->shortcuts |= TAB_FILTER_SOUGHT_FAMILY;
         tab_key_seek_past(&reader->scratch, tab_key_family_prefix(key));
-    else if (!base_bytes_eq(need.qualifier, from.qualifier))
+    } else if (!base_bytes_eq(need.qualifier, from.qualifier)) {
+        reader->shortcuts |= TAB_FILTER_SOUGHT_COLUMN;
         tab_key_seek_column(&reader->scratch, key, need.qualifier);
-    else if (!aim_at_time(reader, key, need.timestamp_us))
+    } else if (aim_at_time(reader, key, need.timestamp_us)) {
+        reader->shortcuts |= TAB_FILTER_SOUGHT_TIME;
+    } else {
         return STAY;
+    }
     return SEEK;
 }
 
@@ -463,6 +482,7 @@ static CH_WAITS enum course follow_hint(struct tab_row_reader *reader, const str
     reader->unasked += steps_of(at);
     if ((enough || hint->timestamp_end > 0) &&
         aim_at_time(reader, key, enough ? TAB_COLUMN_END : hint->timestamp_end - 1)) {
+        reader->shortcuts |= enough ? TAB_SOUGHT_PAST_VERSIONS : TAB_SOUGHT_TIME;
         tab_merge_advance(reader->merge, base_buf_bytes(&reader->scratch));
         return SEEK;
     }
@@ -485,10 +505,12 @@ static CH_WAITS bool take_cell(struct tab_row_reader *reader, const struct tab_i
                                struct tab_key *key, struct tab_cell_view *cell)
 {
     const struct tab_read_hint *hint = &reader->hint;
-    if (at->unloaded &&
-        (!hint->needs_value || hint->needs_value(hint->self, position_of(reader, key))) &&
-        !tab_merge_load(reader->merge))
-        return false;
+    if (at->unloaded) {
+        if (hint->needs_value && !hint->needs_value(hint->self, position_of(reader, key)))
+            reader->shortcuts |= TAB_VALUE_LEFT_OUT;
+        else if (!tab_merge_load(reader->merge))
+            return false;
+    }
     reader->at_cell = !reader->family->aggregate;
     cell->value =
         reader->at_cell ? at->value : tab_row_reader_fold(reader, reader->merge, key).value;

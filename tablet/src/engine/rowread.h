@@ -15,6 +15,7 @@
 #include "cell_position.h"
 #include "client/rowset.h"
 #include "deleted_times.h"
+#include "shortcuts.h"
 #include "sstable/iter.h"
 #include "sstable/key.h"
 #include "metadata/schema.h"
@@ -95,8 +96,9 @@ struct tab_row_reader {
     /* It counts the live cells that it passes, and the entries that a compaction would drop. Those
      * with numbers above `flushed_seq`, which the caller may set, are in memory. */
     uint64_t live, dead_in_memory, dead_in_files, flushed_seq;
-    uint64_t walked; /* entries looked at, to let other fibers run */
-    bool malformed;  /* an entry could not be parsed: the read ended there */
+    uint64_t walked;    /* entries looked at, to let other fibers run */
+    bool malformed;     /* an entry could not be parsed: the read ended there */
+    uint32_t shortcuts; /* those of enum tab_shortcut that it has taken */
 };
 
 /* Takes over the merge. Borrows schema and ranges. */

@@ -17,6 +17,7 @@
 
 #include "base/backoff.h"
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "chassis/usage.h"
 
@@ -63,6 +64,7 @@ struct tab_log {
     uint64_t first_segment, next_batch;
     struct tab_op *queue, **queue_end;
     size_t queued_bytes;
+    size_t pipeline_bytes;              /* PIPELINE_BYTES, or less in a simulation */
     struct batch *flying, **flying_end; /* in order of numbers; durable ones leave from the head */
     size_t flying_count;
     bool repairing, alone, closing, ended, making_ahead;
@@ -206,6 +208,8 @@ static void apply_first(struct tab_log *log, const struct base_status *status)
         count++;
     }
     ch_observe(log->batch_ops, count);
+    if (count > 1)
+        ch_sim_probe(log->env, "tablet group commit");
     batch_unref(batch);
 }
 
@@ -262,6 +266,8 @@ static struct batch *take_batch(struct tab_log *log)
     }
     if (!log->queue)
         log->queue_end = &log->queue;
+    if (log->flying)
+        ch_sim_probe(log->env, "tablet log appends overlapped");
     *log->flying_end = batch;
     log->flying_end = &batch->next;
     log->flying_count++;
@@ -383,7 +389,7 @@ static CH_WAITS void append_next(struct tab_log *log)
 static bool has_work(const struct tab_log *log)
 {
     return log->queue && !log->repairing && !log->alone && log->flying_count < FLYING_MAX &&
-           (!log->flying || log->queued_bytes >= PIPELINE_BYTES);
+           (!log->flying || log->queued_bytes >= log->pipeline_bytes);
 }
 
 static void appender(void *arg)
@@ -413,6 +419,7 @@ struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
     log->env = env;
     log->blk = blk;
     log->options = *options;
+    log->pipeline_bytes = ch_sim_threshold(env, "tablet log pipeline bytes", 64, PIPELINE_BYTES);
     snprintf(log->directory, sizeof(log->directory), "%s", options->directory);
     if (log->options.pipeline == 0)
         log->options.pipeline = PIPELINE_DEFAULT;

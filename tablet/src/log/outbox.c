@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "chassis/usage.h"
 
 struct piece {
@@ -19,6 +20,7 @@ struct tab_outbox {
     struct base_buf filling;
     struct piece *first, **end;
     size_t under_way;
+    size_t piece_bytes; /* TAB_OUTBOX_PIECE_BYTES, or less in a simulation */
     struct ch_cond changed;
     struct base_status failed;
 };
@@ -28,6 +30,8 @@ struct tab_outbox *tab_outbox_new(struct ch_env *env, struct blk_writer *file)
     struct tab_outbox *outbox = base_calloc(1, sizeof(*outbox));
     outbox->env = env;
     outbox->file = file;
+    outbox->piece_bytes =
+        ch_sim_threshold(env, "tablet file piece bytes", 512, TAB_OUTBOX_PIECE_BYTES);
     outbox->end = &outbox->first;
     ch_gate_init(&outbox->gate, env, "SSTable appends");
     return outbox;
@@ -36,7 +40,7 @@ struct tab_outbox *tab_outbox_new(struct ch_env *env, struct blk_writer *file)
 struct base_buf *tab_outbox_piece(struct tab_outbox *outbox)
 {
     if (!outbox->filling.data)
-        base_buf_reserve(&outbox->filling, TAB_OUTBOX_PIECE_BYTES + TAB_OUTBOX_PIECE_BYTES / 4);
+        base_buf_reserve(&outbox->filling, outbox->piece_bytes + outbox->piece_bytes / 4);
     return &outbox->filling;
 }
 
@@ -91,7 +95,7 @@ static CH_WAITS struct base_status wait_for(struct tab_outbox *outbox, size_t pi
 
 struct base_status tab_outbox_send(struct tab_outbox *outbox, bool all, ch_time deadline)
 {
-    if (outbox->filling.len < (all ? 1 : TAB_OUTBOX_PIECE_BYTES))
+    if (outbox->filling.len < (all ? 1 : outbox->piece_bytes))
         return BASE_STATUS_OK;
     /* A piece too large for one append goes alone, because nothing may come between its parts. */
     bool alone = outbox->filling.len > BLK_APPEND_MAX;
@@ -101,7 +105,8 @@ struct base_status tab_outbox_send(struct tab_outbox *outbox, bool all, ch_time 
     outbox->filling = (struct base_buf){ 0 };
     *outbox->end = piece;
     outbox->end = &piece->next;
-    outbox->under_way++;
+    if (outbox->under_way++ > 0)
+        ch_sim_probe(outbox->env, "tablet file appends overlapped");
     struct base_status status =
         ch_gate_spawn(&outbox->gate, "SSTable append", append_fiber, outbox);
     if (base_failed(status)) { /* no fiber is free: append it here, after the others */

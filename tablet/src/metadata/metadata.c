@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "chassis/startup.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -64,8 +65,10 @@ static void remember(struct tab_metadata *metadata, const Strata__Tablet__V1__Ta
 void tab_metadata_forget(struct tab_metadata *metadata, uint64_t table, struct base_bytes row)
 {
     struct tab_place *known = tab_places_find(&metadata->known, table, row);
-    if (known)
+    if (known) {
+        ch_sim_probe(metadata->env, "tablet location forgotten");
         tab_places_drop(&metadata->known, known);
+    }
     if (table == TAB_TABLE_METADATA && base_bytes_cmp(row, TAB_META_ROOT_END) < 0)
         metadata->root_known = false;
 }
@@ -217,6 +220,8 @@ struct base_status tab_metadata_locate(struct tab_metadata *metadata, uint64_t t
         if (is_dead(metadata, known->server))
             return base_status_make(BASE_UNAVAILABLE, "%s, which served tablet %llx, is dead",
                                     known->server, (unsigned long long)known->tablet);
+    } else {
+        ch_sim_probe(metadata->env, "tablet location cached");
     }
     *location = (struct tab_location){ .table = table, .tablet = known->tablet };
     memcpy(location->address, known->address, sizeof(location->address));

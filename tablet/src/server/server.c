@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/sim.h"
 #include "server/api/billing.h"
 #include "base/search.h"
 #include "chassis/log.h"
@@ -216,6 +217,7 @@ struct base_status tab_server_schema(struct tab_server *server, struct base_byte
     size_t at = fresh ? 0 : schema_at(server, name, &found);
     if (!found)
         return fetch_schema(server, name, deadline, schema);
+    ch_sim_probe(server->env, "tablet schema cached");
     *schema = tab_schema_ref(server->schemas[at]);
     return BASE_STATUS_OK;
 }

@@ -22,6 +22,7 @@ static void sort_in_list(struct sql_query *query, struct sql_expr *in)
     in->args.at[1] = sql_expr_copy(query, in->args.at[1]);
     in->args.at[1]->value.items = items;
     in->function = &sorted;
+    sql_shortcut(query, "sql list sorted");
 }
 
 /* Computes what is the same for all rows. Returns whether that is all of `exprs`. An expression
@@ -82,8 +83,10 @@ static void plan_limit(struct sql_query *query, size_t at)
     struct sql_stage *limit = query->stages[at], *before = query->stages[at - 1];
     limit->skip = (uint64_t)number_of(query, limit->exprs.at[1], 0, rule);
     limit->stop = (uint64_t)number_of(query, limit->exprs.at[0], 0, rule) + limit->skip;
-    if (before->kind == STAGE_SORT && !query->options.naive)
+    if (before->kind == STAGE_SORT && !query->options.naive) {
+        sql_shortcut(query, "sql sort keeps only its limit");
         before->stop = limit->stop;
+    }
     if (limit->seen >= limit->stop)
         query->first = query->at = at;
 }
@@ -219,6 +222,9 @@ static void plan_read(struct sql_query *query)
     for (size_t at = 1;; at++) {
         stage = query->stages[at];
         if (stage->kind == STAGE_SORT && read_in_order(query, &reading, stage)) {
+            sql_shortcut(query, query->scan.ordered_by_fields ? "sql read in the order of fields"
+                                : query->scan.reads->reversed ? "sql read backwards"
+                                                              : "sql read forwards");
             *stage = (struct sql_stage){ STAGE_PROJECT };
         } else if (stage->kind == STAGE_FILTER) {
             add_conditions(query, &reading.conditions, stage->exprs);
@@ -231,8 +237,10 @@ static void plan_read(struct sql_query *query)
     }
     if (sql_push_down(query, reading.conditions) && stage->kind == STAGE_LIMIT &&
         stage->stop <= INT64_MAX &&
-        (reading.row_for_row || unpacks_every_row(query, reading.unpack)))
+        (reading.row_for_row || unpacks_every_row(query, reading.unpack))) {
+        sql_shortcut(query, "sql limit pushed down");
         query->scan.reads->rows_limit = (int64_t)(stage->stop - stage->seen);
+    }
 }
 
 void sql_plan(struct sql_query *query)

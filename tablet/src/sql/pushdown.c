@@ -87,6 +87,7 @@ static void add_many(struct sql_query *query, struct filters *list, size_t famil
     const struct tab_span *span = qualifiers.spans, *end = span + qualifiers.count;
     struct filters both = { 0 };
     struct base_buf regex = { 0 };
+    sql_shortcut(query, "sql many columns pushed down");
     add_range(query, &both, family, (struct tab_span){ span->start, end[-1].end });
     for (;
          span < end && sql_span_is_point(*span) && regex.len + 4 * span->end.len < REGEX_BYTES_MAX;
@@ -116,10 +117,12 @@ static void add_values(struct base_arena *arena, struct filters *list, struct ta
     range->end_value_open = ch_data_of(span.end);
 }
 
-static void add_versions(struct base_arena *arena, struct filters *list,
-                         const struct sql_scan *scan)
+static void add_versions(struct sql_query *query, struct filters *list)
 {
+    struct base_arena *arena = &query->arena;
+    const struct sql_scan *scan = &query->scan;
     if (scan->from_us > 0 || scan->to_us < INT64_MAX) {
+        sql_shortcut(query, "sql times pushed down");
         Google__Bigtable__V2__TimestampRange *range = CH_MESSAGE(
             arena, Google__Bigtable__V2__TimestampRange, google__bigtable__v2__timestamp_range);
         range->start_timestamp_micros = scan->from_us;
@@ -214,6 +217,7 @@ static bool note_unnest(struct sql_query *query, struct uses *uses, const struct
         return false;
     for (size_t i = 0; i < keys.count; i++)
         note(query, uses, array->args.at[0], keys.spans[i], entries ? INT64_MAX : 1);
+    sql_shortcut(query, "sql columns of UNNEST pushed down");
     uses->needs_cell = true;
     return true;
 }
@@ -259,8 +263,10 @@ static void add_columns(struct sql_query *query, struct filters *chain, struct u
         SQL_PUSH(arena, columns.at, columns.count, all_of(arena, first_cell));
     }
     row_filter *filter = any_of(arena, columns);
-    if (whole < family_count && ch_proto_size(&filter->base) <= COLUMNS_BYTES_MAX)
+    if (whole < family_count && ch_proto_size(&filter->base) <= COLUMNS_BYTES_MAX) {
+        sql_shortcut(query, "sql columns pushed down");
         SQL_PUSH(arena, chain->at, chain->count, filter);
+    }
 }
 
 /* ---- the times that UNPACK needs ---- */
@@ -293,9 +299,10 @@ static const struct sql_stage *direct_unpack(const struct sql_query *query)
 
 /* Comparisons of _timestamp act as the table's arguments do. Not so with latest_n, which counts
  * the cells that they drop. Returns whether the times that are read all meet the test. */
-static bool narrow_times(struct sql_scan *scan, const struct sql_stage *unpack,
+static bool narrow_times(struct sql_query *query, const struct sql_stage *unpack,
                          const struct sql_expr *test)
 {
+    struct sql_scan *scan = &query->scan;
     if (!unpack || scan->versions < INT64_MAX || test->op != OP_CALL ||
         test->function->fn != sql_fn_compare)
         return false;
@@ -306,6 +313,7 @@ static bool narrow_times(struct sql_scan *scan, const struct sql_stage *unpack,
     if (subject->op != OP_SLOT || subject->index != unpack->slot + unpack->exprs.count ||
         time.kind != SQL_TIMESTAMP)
         return false;
+    sql_shortcut(query, "sql times of UNPACK pushed down");
     if (!(outcomes & (mirrored ? SQL_GREATER : SQL_LESS)))
         scan->from_us = MAX(scan->from_us, time.i + !(outcomes & SQL_EQUAL));
     if (!(outcomes & (mirrored ? SQL_LESS : SQL_GREATER)))
@@ -350,6 +358,7 @@ static bool add_test(struct sql_query *query, struct filters *tests,
     test->true_filter->pass_all_filter = true;
     if (ch_proto_size(&test->base) > TEST_BYTES_MAX)
         return false;
+    sql_shortcut(query, "sql value test pushed down");
     add(arena, tests, KIND(CONDITION))->condition = test;
     return true;
 }
@@ -389,24 +398,37 @@ bool sql_push_down(struct sql_query *query, struct sql_exprs conditions)
         struct sql_expr *condition = conditions.at[i];
         struct sql_ranges ranges = sql_ranges_of(query, condition, &key);
         if (!ranges.exact && !add_test(query, &tests, condition) &&
-            !narrow_times(scan, unpack, condition))
+            !narrow_times(query, unpack, condition))
             sql_add(query, &others, condition);
         ranges.exact = true; /* sql_key_ranges answers for the others */
         keys = sql_ranges_intersect(query, keys, ranges);
     }
-    if (others.count)
-        keys = sql_ranges_intersect(query, keys, sql_key_ranges(query, others));
+    if (others.count) {
+        struct sql_ranges of_fields = sql_key_ranges(query, others);
+        if (!sql_ranges_are_everything(of_fields))
+            sql_shortcut(query, "sql key fields pushed down");
+        keys = sql_ranges_intersect(query, keys, of_fields);
+    }
     if (keys.count == 0 || scan->from_us >= scan->to_us) {
+        sql_shortcut(query, "sql read left out");
         scan->reads = NULL;
         return false;
     }
     for (struct tab_span *span = keys.spans; span < keys.spans + keys.count; span++)
         span->point = span->start.len && sql_span_is_point(*span);
     scan->access = access_of(keys, rest);
+    if (keys.spans->point)
+        sql_shortcut(query, "sql row keys pushed down");
+    else if (keys.count > 1)
+        sql_shortcut(query, "sql row ranges pushed down");
+    if (scan->last_key.len)
+        sql_shortcut(query, "sql read resumed");
     struct uses uses = uses_of(query, conditions);
     uses.needs_cell |= tests.count > 0;
+    if (uses.versions < scan->versions)
+        sql_shortcut(query, "sql subscript pushed down");
     scan->versions = MIN(scan->versions, uses.versions);
-    add_versions(arena, &chain, scan);
+    add_versions(query, &chain);
     add_columns(query, &chain, uses);
     for (size_t i = 0; i < tests.count; i++)
         SQL_PUSH(arena, chain.at, chain.count, tests.at[i]);

@@ -153,7 +153,16 @@ struct sql_query {
     struct base_buf batch, token, key;
     Google__Bigtable__V2__PartialResultSet results;
     Google__Bigtable__V2__ProtoRowsBatch rows;
+    const char **shortcuts; /* as in struct sql_summary */
+    size_t shortcut_count;
 };
+
+/* Notes that the plan leaves out work, so that a simulation can tell whether it has tested that. */
+static inline void sql_shortcut(struct sql_query *query, const char *name)
+{
+    BASE_GROW(&query->arena, query->shortcuts, query->shortcut_count);
+    query->shortcuts[query->shortcut_count++] = name;
+}
 
 static inline void sql_add(struct sql_query *query, struct sql_exprs *list, struct sql_expr *expr)
 {

@@ -105,7 +105,8 @@ struct sql_summary sql_summary(const struct sql_query *query)
 {
     struct base_bytes shape = query->source.shape;
     return (struct sql_summary){ shape.len ? shape : BASE_BYTES_LIT("(not SQL)"),
-                                 query->scan.access, query->rows_returned };
+                                 query->scan.access, query->rows_returned, query->shortcuts,
+                                 query->shortcut_count };
 }
 
 struct base_status sql_close(struct sql_query *query)

@@ -83,6 +83,8 @@ struct sql_summary {
     struct base_bytes shape;
     const char *access; /* "row keys", "row ranges" or "full scan"; NULL: it reads no rows */
     uint64_t rows_returned;
+    const char *const *shortcuts; /* the plan's, as names for ch_sim_probe */
+    size_t shortcut_count;
 };
 struct sql_summary sql_summary(const struct sql_query *query);
 

@@ -23,15 +23,16 @@ bool tab_ahead_get(struct tab_ahead *ahead, uint64_t offset, void *data, size_t 
 
 bool tab_ahead_plan(struct tab_ahead *ahead, uint64_t offset, size_t len, uint64_t file_end)
 {
+    size_t first = ahead->budget->first, most = first * (TAB_AHEAD_MOST / TAB_AHEAD_FIRST);
     /* A scan leaves out the blocks that are in the cache, and those between the rows it seeks. */
-    bool onwards =
-        offset >= ahead->next && offset - ahead->next <= MAX(ahead->data.len, TAB_AHEAD_FIRST / 2);
+    bool onwards = offset >= ahead->next && offset - ahead->next <= MAX(ahead->data.len, first / 2);
     if (ahead->next)
-        ahead->size = onwards ? MAX(ahead->size, TAB_AHEAD_FIRST) : 0;
+        ahead->size = onwards ? MAX(ahead->size, first) : 0;
+    ahead->size = MIN(ahead->size, most);
     size_t want = offset < file_end ? MIN(ahead->size, file_end - offset) : 0;
     tab_ahead_drop(ahead);
     ahead->next = offset + len;
-    ahead->size = MIN(4 * ahead->size, TAB_AHEAD_MOST);
+    ahead->size = MIN(4 * ahead->size, most);
     if (want < len + len / 2 || ahead->budget->bytes + want > ahead->budget->bytes_max)
         return false;
     ahead->budget->bytes += want;

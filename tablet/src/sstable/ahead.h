@@ -12,6 +12,7 @@ enum { TAB_AHEAD_FIRST = 32 << 10, TAB_AHEAD_MOST = 1 << 20 };
 
 struct tab_ahead_budget {
     uint64_t bytes, bytes_max;
+    size_t first; /* TAB_AHEAD_FIRST, or less in a simulation. The largest fetch shrinks with it. */
 };
 
 struct tab_ahead {

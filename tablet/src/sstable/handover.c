@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "chassis/sim.h"
 #include "sstable_fetch.h"
 
 enum { IN_MEMORY_POLL_MS = 10 };
@@ -246,6 +247,8 @@ static void replace_blocks(struct tab_handover *handover)
     uint64_t stored = cache->bytes - cache->unpacked_bytes;
     for (size_t i = 0; i < handover->fetched_count; i++) {
         const struct heir *heir = handover->fetched[i];
+        ch_sim_probe(handover->shelf->env, heir->source ? "tablet hot block handed over"
+                                                        : "tablet cold block handed over");
         tab_cache_move(&handover->waiting, cache, *heir->slot, heir->source ? *heir->source : NULL);
     }
     for (size_t s = 0; s < handover->source_count; s++) {

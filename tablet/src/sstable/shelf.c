@@ -1,6 +1,8 @@
 /* shelf.c: see shelf.h. */
 #include "shelf.h"
 
+#include "chassis/sim.h"
+
 void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_client *blk,
                     struct tab_shelf_limits limits)
 {
@@ -9,6 +11,7 @@ void tab_shelf_init(struct tab_shelf *shelf, struct ch_env *env, struct blk_clie
         .blk = blk,
         .limits = limits,
         .ahead.bytes_max = limits.cache_bytes / 4,
+        .ahead.first = ch_sim_threshold(env, "tablet read-ahead bytes", 256, TAB_AHEAD_FIRST),
         .large = { env, .bytes_max = limits.cache_bytes / 2 },
         .bytes_read = ch_counter(env, "strata_tablet_file_bytes_read_total", "",
                                  "Bytes of SSTables fetched from the blockstore"),

@@ -14,6 +14,7 @@
 #include "block.h"
 #include "bloom.h"
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "key.h"
 #include "sstable_fetch.h"
@@ -117,7 +118,9 @@ static void index_drop(struct tab_sstable *file)
 bool tab__index_take(cursor_t *cursor)
 {
     struct tab_sstable *file = cursor->file;
-    if (!file->index) {
+    if (file->index) {
+        ch_sim_probe(file->shelf->env, "tablet index cached");
+    } else {
         enum ch_outcome outcome = CH_TRACE_WAIT(
             "a file's index", ch_mutex_lock(&file->loading, tab__read_deadline(file)));
         if (!tab__goes_on(cursor, ch_outcome_status(outcome, "waiting for its index")))
@@ -140,8 +143,10 @@ static void index_leave(cursor_t *cursor)
     tab__block_leave(cursor);
     if (--cursor->file->cursors == 0)
         TAILQ_INSERT_TAIL(&shelf->unused, cursor->file, link);
-    while (shelf->index_bytes > shelf->limits.index_bytes && !TAILQ_EMPTY(&shelf->unused))
+    while (shelf->index_bytes > shelf->limits.index_bytes && !TAILQ_EMPTY(&shelf->unused)) {
+        ch_sim_probe(shelf->env, "tablet index evicted");
         index_drop(TAILQ_FIRST(&shelf->unused));
+    }
 }
 
 /* ---- the file ---- */
@@ -191,10 +196,15 @@ void tab_sstable_unref(struct tab_sstable *file)
 
 bool tab_sstable_may_hold(const struct tab_sstable *file, struct base_bytes row, uint64_t row_hash)
 {
-    return base_bytes_cmp(row, ch_bytes_of(file->meta->first_row)) >= 0 &&
-           base_bytes_cmp(row, ch_bytes_of(file->meta->last_row)) <= 0 &&
-           (!file->index ||
-            tab_bloom_may_hold(base_bytes(file->filter, file->filter_length), row_hash));
+    if (base_bytes_cmp(row, ch_bytes_of(file->meta->first_row)) < 0 ||
+        base_bytes_cmp(row, ch_bytes_of(file->meta->last_row)) > 0) {
+        ch_sim_probe(file->shelf->env, "tablet file skipped by its rows");
+        return false;
+    }
+    if (!file->index || tab_bloom_may_hold(base_bytes(file->filter, file->filter_length), row_hash))
+        return true;
+    ch_sim_probe(file->shelf->env, "tablet file skipped by its Bloom filter");
+    return false;
 }
 
 /* ---- cursors ---- */
@@ -238,6 +248,7 @@ static struct base_bytes deferred_key(const cursor_t *cursor, size_t number)
 
 static void defer(cursor_t *cursor, size_t number, struct base_bytes key)
 {
+    ch_sim_probe(cursor->file->shelf->env, "tablet large value deferred");
     tab__block_reach(cursor, number);
     cursor->base.valid = cursor->base.unloaded = true;
     cursor->base.key = key;
@@ -249,6 +260,7 @@ static void defer(cursor_t *cursor, size_t number, struct base_bytes key)
 static CH_WAITS void iter_load(struct tab_iter *iter)
 {
     cursor_t *cursor = (cursor_t *)iter;
+    ch_sim_probe(cursor->file->shelf->env, "tablet deferred value loaded");
     arrives(cursor, tab__block_enter(cursor, cursor->number) &&
                         tab__is_well_formed(cursor, tab_entries_next(&cursor->entries)));
     mark(cursor);
@@ -377,6 +389,7 @@ void tab_sstable_prefetch(struct tab_sstable *file)
         return;
     struct tab_iter *iter = tab_sstable_iter(file, false);
     file->prefetched = true;
+    ch_sim_probe(file->shelf->env, "tablet index prefetched");
     if (base_status_drop(ch_gate_spawn(&file->shelf->gate, "open SSTable", prefetch_fiber, iter)) !=
         BASE_OK)
         tab_iter_free(iter);

@@ -99,6 +99,7 @@ struct tab_bridge_builder {
     Sink sink;
     ShortSeparators order;
     leveldb::Options options;
+    size_t large_bytes = TAB_LARGE_VALUE;
     std::unique_ptr<leveldb::TableBuilder> builder;
 };
 
@@ -117,10 +118,15 @@ tab_bridge_builder *tab_bridge_builder_new(size_t block_bytes, tab_bridge_write_
     return builder;
 }
 
+void tab_bridge_builder_set_large(tab_bridge_builder *builder, size_t bytes)
+{
+    builder->large_bytes = bytes;
+}
+
 void tab_bridge_builder_add(tab_bridge_builder *builder, const void *key, size_t key_len,
                             const void *value, size_t value_len)
 {
-    bool alone = value_len >= std::max<size_t>(TAB_LARGE_VALUE, builder->options.block_size);
+    bool alone = value_len >= std::max(builder->large_bytes, builder->options.block_size);
     if (alone)
         builder->builder->Flush();
     builder->builder->Add(slice(key, key_len), slice(value, value_len));

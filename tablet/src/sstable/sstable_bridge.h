@@ -17,6 +17,8 @@ typedef void tab_bridge_write_fn(void *self, const void *data, size_t len);
 struct tab_bridge_builder *tab_bridge_builder_new(size_t block_bytes, tab_bridge_write_fn *write,
                                                   void *self);
 enum { TAB_LARGE_VALUE = 32 << 10 };
+/* Values of so many bytes count as large, in place of TAB_LARGE_VALUE. */
+void tab_bridge_builder_set_large(struct tab_bridge_builder *builder, size_t bytes);
 /* Keys must ascend, and none may begin with the key of a large value. */
 void tab_bridge_builder_add(struct tab_bridge_builder *builder, const void *key, size_t key_len,
                             const void *value, size_t value_len);

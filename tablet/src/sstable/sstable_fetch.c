@@ -5,6 +5,7 @@
 
 #include <sys/param.h>
 
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 
 enum {
@@ -90,8 +91,10 @@ static CH_WAITS bool join_fetch(struct tab_sstable *file, uint64_t offset, void 
     ch_time since = ch_trace_clock();
     ch_done_wait_always(&fetch->done);
     ch_trace_waited("another request's read of the same block", since);
-    if (fetch->data)
+    if (fetch->data) {
+        ch_sim_probe(file->shelf->env, "tablet fetch shared");
         memcpy(data, fetch->data + (offset - fetch->offset), len);
+    }
     if (--fetch->waiters == 0)
         ch_done_set(&fetch->released);
     return fetch->data != NULL;
@@ -119,7 +122,8 @@ static CH_WAITS bool fetch(cursor_t *cursor, uint64_t offset, void *data, size_t
 static bool may_stock(const cursor_t *cursor)
 {
     const struct tab_cache *cache = cursor->file->cache;
-    return cursor->fill_cache && cache->bytes + TAB_AHEAD_FIRST < cache->bytes_max / 8 * 7;
+    return cursor->fill_cache &&
+           cache->bytes + cursor->ahead.budget->first < cache->bytes_max / 8 * 7;
 }
 
 /* Caches the blocks that were read ahead. So an empty cache fills with far fewer calls. */
@@ -165,8 +169,8 @@ static bool plan_ahead(cursor_t *cursor, uint64_t offset, size_t len)
     if (cursor->bulk && cursor->walked) /* the walk has rows in this file */
         ahead->size = MAX(ahead->size, BULK_AHEAD_BYTES);
     if (may_stock(cursor) && next < index->count && !index->blocks[next].cached) {
-        ahead->size = MAX(ahead->size, TAB_AHEAD_FIRST);
-        end = MIN(MAX(end, offset + TAB_AHEAD_FIRST), tab_index_offset(index, index->count));
+        ahead->size = MAX(ahead->size, ahead->budget->first);
+        end = MIN(MAX(end, offset + ahead->budget->first), tab_index_offset(index, index->count));
     }
     return tab_ahead_plan(ahead, offset, len, end);
 }
@@ -177,7 +181,9 @@ static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, s
     struct tab_ahead *ahead = &cursor->ahead;
     if (cursor->skips_damage)
         return tab__read_damaged(cursor, offset, data, len);
-    if (!tab_ahead_get(ahead, offset, data, len) && !join_fetch(file, offset, data, len)) {
+    if (tab_ahead_get(ahead, offset, data, len)) {
+        ch_sim_probe(file->shelf->env, "tablet block was read ahead");
+    } else if (!join_fetch(file, offset, data, len)) {
         if (!plan_ahead(cursor, offset, len))
             return fetch(cursor, offset, data, len, tab_block_is_whole);
         if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later)) {
@@ -257,6 +263,16 @@ void tab__block_reach(cursor_t *cursor, size_t number)
     cursor->number = number;
 }
 
+static struct tab_block *take_cached(const struct tab_sstable *file, struct tab_handle *handle)
+{
+    struct tab_block *block = handle->cached;
+    BASE_ASSERT(block->slot == &handle->cached); /* else it has the bytes of another block */
+    ch_sim_probe(file->shelf->env, file->cache == &file->shelf->in_memory ? "tablet block in memory"
+                                   : block->keeps_contents ? "tablet block cached decompressed"
+                                                           : "tablet block cached as stored");
+    return tab_block_ref(block);
+}
+
 bool tab__block_enter(cursor_t *cursor, size_t number)
 {
     struct tab_handle *handle = &cursor->file->index->blocks[number];
@@ -264,7 +280,7 @@ bool tab__block_enter(cursor_t *cursor, size_t number)
         return true;
     tab__block_reach(cursor, number);
     if (handle->cached)
-        cursor->block = tab_block_ref(handle->cached);
+        cursor->block = take_cached(cursor->file, handle);
     if ((!cursor->block && !block_fetch(cursor, handle)) ||
         !tab__is_well_formed(cursor, tab_block_open(cursor->block))) {
         tab__block_leave(cursor);

@@ -4,6 +4,7 @@
 
 #include "bloom.h"
 #include "chassis/offload.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "contents.h"
 #include "key.h"
@@ -50,7 +51,10 @@ struct base_status tab_sstable_create(struct ch_env *env, struct blk_client *blk
     made->file = file;
     made->out = tab_outbox_new(env, file);
     made->path = base_strdup(path);
-    made->builder = tab_bridge_builder_new(TAB_SSTABLE_BLOCK, on_table_bytes, made);
+    made->builder = tab_bridge_builder_new(
+        ch_sim_threshold(env, "tablet block bytes", 128, TAB_SSTABLE_BLOCK), on_table_bytes, made);
+    tab_bridge_builder_set_large(
+        made->builder, ch_sim_threshold(env, "tablet large value bytes", 128, TAB_LARGE_VALUE));
     made->seq_min = UINT64_MAX;
     *writer = made;
     return BASE_STATUS_OK;

@@ -24,7 +24,7 @@ static size_t read_block(struct tab_ahead *ahead, uint64_t number)
 
 static size_t fetches_of_scans(uint64_t bytes_max)
 {
-    struct tab_ahead_budget budget = { 0, bytes_max };
+    struct tab_ahead_budget budget = { 0, bytes_max, TAB_AHEAD_FIRST };
     struct tab_ahead scans[10] = { [0 ... 9] = { &budget } };
     size_t fetches = 0;
     for (uint64_t i = 0; i < BLOCKS; i++) {
@@ -45,7 +45,7 @@ Test(ahead, ten_scans_of_one_file_do_not_disturb_each_other)
 
 Test(ahead, random_reads_fetch_one_block)
 {
-    struct tab_ahead_budget budget = { 0, 64 << 20 };
+    struct tab_ahead_budget budget = { 0, 64 << 20, TAB_AHEAD_FIRST };
     struct tab_ahead ahead = { &budget };
     for (uint64_t i = 0; i < 100; i++)
         cr_assert_eq(read_block(&ahead, i * 37 % BLOCKS), BLOCK);

@@ -6,6 +6,7 @@
  * several in one write where that is possible. The others are sent to their servers, one call for
  * each, side by side. An entry whose tablet has moved stays for the next round. */
 #include "base/search.h"
+#include "chassis/sim.h"
 #include "client/batch.h"
 #include "data.h"
 
@@ -248,6 +249,8 @@ static void peer_fiber(void *arg)
     struct base_arena arena = { 0 };
     struct ch_call_options options = tab_hop_options(batch->server, batch->deadline);
     struct tab_batch_reply reply;
+    if (peer->count > 1)
+        ch_sim_probe(batch->server->env, "tablet entries passed on together");
     struct base_status status =
         tab_batch_send(tab_metadata_peer(batch->server->store.metadata, peer->address), &options,
                        batch->request, peer->indexes, peer->count, &arena, &reply);
@@ -380,11 +383,12 @@ static CH_WAITS struct base_status reply_all(struct batch *batch)
     Google__Bigtable__V2__RateLimitInfo rate = GOOGLE__BIGTABLE__V2__RATE_LIMIT_INFO__INIT;
     Google__Protobuf__Duration period = GOOGLE__PROTOBUF__DURATION__INIT;
     Google__Rpc__Status ok = GOOGLE__RPC__STATUS__INIT;
+    size_t most = ch_sim_threshold(batch->server->env, "tablet entries a reply", 4, REPLY_ENTRIES);
     period.seconds = ADVICE_PERIOD_S;
     rate.period = &period;
     rate.factor = batch->advice;
     for (size_t at = 0; at < batch->count && !base_failed(status);) {
-        size_t count = batch->count - at < REPLY_ENTRIES ? batch->count - at : REPLY_ENTRIES;
+        size_t count = batch->count - at < most ? batch->count - at : most;
         Google__Bigtable__V2__MutateRowsResponse response =
             GOOGLE__BIGTABLE__V2__MUTATE_ROWS_RESPONSE__INIT;
         response.entries =

@@ -1,5 +1,6 @@
 /* data_query.c: PrepareQuery and ExecuteQuery drive the state machine of sql/sql.h. Its rows come
  * from a ReadRows call to this server itself, which finds the tablets and follows their moves. */
+#include "chassis/sim.h"
 #include "tablet/client_chunks.h"
 #include "catalog/catalog.h"
 #include "chassis/leave.h"
@@ -90,7 +91,10 @@ static struct base_status begin(struct execution *run, struct base_bytes instanc
 static const struct tab_schema *cached_schema(void *self, struct base_bytes name)
 {
     const struct tab_server *server = self;
-    return server->lock ? tab_server_cached_schema(server, name) : NULL;
+    const struct tab_schema *schema = server->lock ? tab_server_cached_schema(server, name) : NULL;
+    if (schema)
+        ch_sim_probe(server->env, "sql schema cached");
+    return schema;
 }
 
 static CH_WAITS struct base_status find_table(struct execution *run, struct sql_table *table)
@@ -265,8 +269,12 @@ static CH_WAITS struct base_status execute(struct execution *run,
     BASE_TRY(find_table(run, &table));
     sql_compile(run->query, table);
     BASE_TRY(breathe(run));
-    bool started =
-        sql_start(run->query, (struct sql_options){ ch_wall_us(run->server->env), BATCH_BYTES });
+    struct ch_env *env = run->server->env;
+    size_t batch_bytes = ch_sim_threshold(env, "sql batch bytes", 32, BATCH_BYTES);
+    bool started = sql_start(run->query, (struct sql_options){ ch_wall_us(env), batch_bytes });
+    struct sql_summary summary = sql_summary(run->query);
+    for (size_t i = 0; i < summary.shortcut_count; i++)
+        ch_sim_probe(env, summary.shortcuts[i]);
     BASE_TRY(breathe(run));
     if (started && request->prepared_query.len == 0 && request->resume_token.len == 0) {
         Google__Bigtable__V2__ExecuteQueryResponse response =

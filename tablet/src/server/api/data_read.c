@@ -14,6 +14,7 @@
 
 #include <sys/param.h>
 
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "tablet/client_chunks.h"
 #include "google/bigtable/v2/bigtable.strata.h"
@@ -130,13 +131,16 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
 {
     struct base_status status = BASE_STATUS_OK;
     int64_t cells_before = read->cells_seen;
+    /* Each row is sent once and in order, through all seeks, views and tablets (invariant 1). */
+    int order = base_bytes_cmp(row, base_buf_bytes(&read->done));
+    BASE_ASSERT(!read->any_done || (read->reversed ? order < 0 : order > 0));
     cursor->tablet->load.rows++;
     tab_heat_count(read->server->env, read->schema, row, false);
     tab_chunker_begin_row(&read->chunker, row);
     bool more = tab_filter_begin(read->filter, row, ch_random(read->server->env), on_cell, read);
     while (more && !base_failed(status)) {
         status = tab_filter_step(read->filter, &cursor->reader, &read->cells_seen, &more);
-        if (more && !base_failed(status) && read->chunker.bytes >= TAB_CHUNK_MESSAGE)
+        if (more && !base_failed(status) && read->chunker.bytes >= read->chunker.limit)
             status = send(read, false);
     }
     if (!base_failed(status))
@@ -188,11 +192,16 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
         bool found = read->reversed
                          ? tab_row_reader_prev_row(&cursor.reader, before, before.len == 0, &row)
                          : tab_row_reader_next_row(&cursor.reader, &row);
-        if (!found || (span->end.len && base_bytes_cmp(row, span->end) >= 0) ||
-            base_bytes_cmp(row, span->start) < 0)
+        if (!found)
+            break;
+        bool below = base_bytes_cmp(row, span->start) < 0;
+        bool beyond = span->end.len && base_bytes_cmp(row, span->end) >= 0;
+        BASE_ASSERT(read->reversed ? !beyond : !below); /* the seek did not fall short */
+        if (below || beyond)
             break;
         if (tablet->state != TAB_SERVING || ch_cancelled() ||
             (!first && (tab_cursor_stale(&cursor) || tab_claim_is_over(&cursor.claim)))) {
+            ch_sim_probe(read->server->env, "tablet scan took a new cursor");
             *again = true;
             break;
         }
@@ -313,8 +322,10 @@ static CH_WAITS struct base_status pass_row(struct read *read, const struct tab_
                             &strata__tablet__v1__tabletserver__service
                                  .methods[STRATA__TABLET__V1__TABLETSERVER__READ_ROW],
                             &unary, &options, &read->piece, (void **)&reply));
-    if (reply->large)
+    if (reply->large) {
+        ch_sim_probe(read->server->env, "tablet row too large for a unary call");
         return pass_stream(read, location, request);
+    }
     ch_count(read->server->store.passed_unary, 1);
     if (!reply->row)
         return BASE_STATUS_OK;
@@ -330,7 +341,8 @@ static CH_WAITS struct base_status pass_row(struct read *read, const struct tab_
 static CH_WAITS struct base_status read_elsewhere(struct read *read,
                                                   const struct tab_location *location)
 {
-    struct tab_span *spans = BASE_NEW_ARRAY(&read->piece, struct tab_span, SPANS_A_CALL);
+    size_t most = ch_sim_threshold(read->server->env, "tablet spans a call", 1, SPANS_A_CALL);
+    struct tab_span *spans = BASE_NEW_ARRAY(&read->piece, struct tab_span, most);
     size_t count = 0, at = read->at, last = at;
     for (;; at += read->reversed ? -1 : 1) {
         struct tab_span span;
@@ -340,9 +352,11 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
         if (any)
             spans[count++] = span;
         last = at;
-        if (count == SPANS_A_CALL || at == (read->reversed ? 0 : read->span_count - 1))
+        if (count == most || at == (read->reversed ? 0 : read->span_count - 1))
             break;
     }
+    if (count > 1)
+        ch_sim_probe(read->server->env, "tablet spans passed on together");
     Google__Bigtable__V2__ReadRowsRequest request = *read->request;
     request.rows = tab_rowset_make(spans, count, &read->piece);
     request.rows_limit = read->left > 0 ? read->left : 0;
@@ -520,8 +534,13 @@ static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_ca
                                     &read.filter);
     if (!base_failed(status)) {
         tab_subset_clip(read.subset, ch_call_arena(call), &read.spans, &read.span_count);
+        const struct tab_span *unfiltered = read.spans;
         tab_filter_clip(read.filter, &read.spans, &read.span_count);
+        if (read.spans != unfiltered)
+            ch_sim_probe(server->env, "tablet rows narrowed by a regex");
         tab_chunker_init(&read.chunker);
+        read.chunker.limit =
+            ch_sim_threshold(server->env, "tablet message bytes", 256, read.chunker.limit);
         tab_row_sender_init(&read.sender, &server->large_rows, call,
                             read.hop || ch_call_metadata(call, TAB_ROW_PARTS_KEY).len);
         status = run(&read);

@@ -3,6 +3,7 @@
 
 #include "chassis/leave.h"
 #include "chassis/proto.h"
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 
 typedef Google__Bigtable__V2__ReadRowsResponse__CellChunk cell_chunk;
@@ -148,6 +149,7 @@ struct base_status tab_row_sender_send(struct tab_row_sender *sender,
     struct base_status status = add_part(sender, message);
     if (base_failed(status) || sender->in_row)
         return status;
+    ch_sim_probe(sender->rows->env, "tablet large row joined");
     status = send_or_cut(sender->call, &sender->row, ch_now(sender->rows->env), sender->rows,
                          sender->claim);
     let_go(sender);

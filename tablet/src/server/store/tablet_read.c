@@ -23,17 +23,29 @@ static bool has_only_cells_before(const Strata__Tablet__V1__SstableMeta *file, i
     return before;
 }
 
-static bool is_wanted(const struct tab_sstable *file, const struct tab_read_hint *hint)
+static bool has_only_unwanted(const struct tab_sstable *file, const struct tab_read_hint *hint)
 {
     size_t unwanted = 0;
-    if (file->meta->group == TAB_CHANGES ||
-        has_only_cells_before(file->meta, hint->timestamp_start) ||
-        (hint->end.len && base_bytes_cmp(ch_bytes_of(file->meta->first_row), hint->end) >= 0))
-        return false;
     for (size_t u = 0; u < hint->unwanted_count; u++)
         for (size_t i = 0; i < file->meta->n_families; i++)
             unwanted += file->meta->families[i] == hint->unwanted[u];
-    return unwanted == 0 || unwanted < file->meta->n_families;
+    return unwanted > 0 && unwanted >= file->meta->n_families;
+}
+
+static bool is_wanted(const struct tab_sstable *file, const struct tab_read_hint *hint)
+{
+    struct ch_env *env = file->shelf->env;
+    if (file->meta->group == TAB_CHANGES)
+        return false;
+    if (has_only_cells_before(file->meta, hint->timestamp_start))
+        ch_sim_probe(env, "tablet file skipped by its times");
+    else if (hint->end.len && base_bytes_cmp(ch_bytes_of(file->meta->first_row), hint->end) >= 0)
+        ch_sim_probe(env, "tablet file skipped by a scan's end");
+    else if (has_only_unwanted(file, hint))
+        ch_sim_probe(env, "tablet file skipped by its families");
+    else
+        return true;
+    return false;
 }
 
 static uint64_t rows_of(const struct tab_view *view)
@@ -208,6 +220,7 @@ struct base_status tab_cursor_close(struct tab_cursor *cursor, struct base_statu
     if (!tab_cursor_stale(cursor))
         note_dead(cursor->tablet, &cursor->reader);
     ch_count(cursor->tablet->store->cursor_entries, tab_merge_moves(cursor->reader.merge));
+    tab_shortcuts_probe(cursor->tablet->store->env, cursor->reader.shortcuts);
     if (!base_failed(status))
         status = tab_row_reader_status(&cursor->reader);
     tab_row_reader_destroy(&cursor->reader);

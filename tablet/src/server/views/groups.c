@@ -32,7 +32,7 @@ static struct base_bytes key_of(struct tab_maintainer *m, enum tab_state_row kin
 
 static bool is_full(const struct tab_maintainer *m)
 {
-    return tab_batch_bytes(&m->state) > 2 * (size_t)TAB_BATCH_BYTES;
+    return tab_batch_bytes(&m->state) > 2 * m->bytes_max;
 }
 
 /* ---- writing the query's present group ---- */
@@ -93,10 +93,14 @@ static CH_WAITS void change_group(struct changing *c, struct group group)
         known = known && tab_mview_group_replace(query, c->next->before, c->next->after);
         ch_yield_background();
     }
-    if (known && !is_full(c->m))
+    if (known && !is_full(c->m)) {
+        ch_sim_probe(c->m->state.server->env, "view group updated by its difference");
         show(c->m, group);
-    else
+    } else {
+        if (known)
+            ch_sim_probe(c->m->state.server->env, "view group put off by a full batch");
         make_stale(c->m, group);
+    }
 }
 
 static CH_WAITS void add_groups_before(struct changing *c, struct base_bytes end)
@@ -140,6 +144,7 @@ struct settling {
     size_t record_count, group_count;
     struct base_bytes rest; /* of the present group's members; empty: none */
     size_t members, member_bytes;
+    size_t members_max; /* of one read */
 };
 
 static bool on_stale(void *self, const struct tab_row *row)
@@ -169,7 +174,7 @@ static bool on_member(void *self, const struct tab_row *row)
     if (!tab_mview_group_replace(&s->m->query, BASE_BYTES_EMPTY, row->cells->value))
         return false; /* the group has failed */
     s->member_bytes += row->cells->value.len;
-    if (++s->members == MEMBERS_A_READ || s->member_bytes > MEMBER_BYTES_A_READ)
+    if (++s->members == s->members_max || s->member_bytes > MEMBER_BYTES_A_READ)
         s->rest = tab_key_after(&s->m->state.arena, row->key);
     return s->rest.len == 0;
 }
@@ -182,8 +187,8 @@ static CH_WAITS struct base_status merge_members(struct settling *s, struct base
          span.start = s->rest) {
         s->rest = BASE_BYTES_EMPTY;
         s->members = s->member_bytes = 0;
-        BASE_TRY(tab_state_scan(state,
-                                (struct tab_scan){ NULL, &span, 1, MEMBERS_A_READ, on_member, s }));
+        BASE_TRY(tab_state_scan(
+            state, (struct tab_scan){ NULL, &span, 1, (int64_t)s->members_max, on_member, s }));
         ch_count(tab_view_rows_read(state->server->env), s->members);
     }
     return BASE_STATUS_OK;
@@ -194,11 +199,15 @@ struct base_status tab_groups_settle(struct tab_maintainer *m, struct base_buf *
     enum { GROUPS_MAX = 200 };
     struct tab_view_state *state = &m->state;
     struct tab_span stale = tab_state_span(&state->arena, TAB_STATE_STALE, BASE_BYTES_EMPTY);
-    struct settling s = { m };
+    struct ch_env *env = state->server->env;
+    struct settling s = { m, .members_max =
+                                 ch_sim_threshold(env, "view members a read", 1, MEMBERS_A_READ) };
+    size_t most = ch_sim_threshold(env, "view stale groups a batch", 1, GROUPS_MAX);
     size_t done = 0;
     if (from->len)
         stale.start = base_buf_bytes(from);
-    BASE_TRY(tab_state_scan(state, (struct tab_scan){ NULL, &stale, 1, GROUPS_MAX, on_stale, &s }));
+    BASE_TRY(
+        tab_state_scan(state, (struct tab_scan){ NULL, &stale, 1, (int64_t)most, on_stale, &s }));
     if (s.record_count && m->full) {
         m->postponed = m->full;
         s.record_count = 0;
@@ -218,7 +227,7 @@ struct base_status tab_groups_settle(struct tab_maintainer *m, struct base_buf *
             break;
         ch_yield_background();
     }
-    if (done == s.group_count && done < GROUPS_MAX)
+    if (done == s.group_count && done < most)
         base_buf_clear(from);
     return BASE_STATUS_OK;
 }

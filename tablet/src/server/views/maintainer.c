@@ -190,8 +190,7 @@ static CH_WAITS struct base_status follow_changes(struct round *round, bool *los
         round->behind |= reply->more;
         add_range(&round->reached, ch_bytes_of(reply->end), reply->until_us);
         start = round->reached.ranges[round->reached.count - 1].end;
-        if (start.len == 0 || marked->count >= TAB_BATCH_ROWS ||
-            round->arena.bytes > TAB_BATCH_BYTES)
+        if (start.len == 0 || marked->count >= m->rows_max || round->arena.bytes > TAB_BATCH_BYTES)
             BASE_TRY(refresh_marked(round));
     } while (start.len);
     base_arena_free(&m->position.arena);
@@ -218,7 +217,7 @@ static int64_t due_us_of(struct base_bytes key)
 static bool on_expiry(void *self, const struct tab_row *row)
 {
     struct round *round = self;
-    if (round->marked.count == TAB_BATCH_ROWS || round->arena.bytes > TAB_BATCH_BYTES ||
+    if (round->marked.count == round->m->rows_max || round->arena.bytes > TAB_BATCH_BYTES ||
         due_us_of(row->key) > ch_wall_us(round->env)) {
         base_buf_set(&round->m->expiry_from, row->key);
         return false;
@@ -236,9 +235,9 @@ static CH_WAITS struct base_status follow_expiries(struct round *round, int64_t 
         struct tab_span queue = tab_state_span(&round->arena, TAB_STATE_EXPIRY, BASE_BYTES_EMPTY);
         queue.start = base_bytes_dup(&round->arena, base_buf_bytes(from));
         base_buf_set(from, queue.end);
-        BASE_TRY(
-            tab_state_scan(&round->m->state, (struct tab_scan){ NULL, &queue, 1, TAB_BATCH_ROWS + 1,
-                                                                on_expiry, round }));
+        BASE_TRY(tab_state_scan(&round->m->state,
+                                (struct tab_scan){ NULL, &queue, 1, (int64_t)round->m->rows_max + 1,
+                                                   on_expiry, round }));
         BASE_TRY(refresh_marked(round));
     }
     round->behind |= due_us_of(base_buf_bytes(from)) <= began_us;
@@ -483,12 +482,16 @@ void tab_maintainer_start(struct tab_server *server, const struct tab_tablet *ta
     for (const struct tab_maintainer *m = server->maintainers; m; m = m->next)
         if (m->state.table->table == tablet->table)
             return;
+    size_t rows = ch_sim_threshold(server->env, "view batch rows", 2, TAB_BATCH_ROWS);
     struct tab_maintainer *m = base_malloc(sizeof(*m));
-    *m = (struct tab_maintainer){ server->maintainers,
-                                  { server, tab_schema_ref(tablet->schema),
-                                    .patience = PATIENCE_S * CH_S },
-                                  .batch_rows = TAB_BATCH_ROWS,
-                                  .fresh_us = ch_wall_us(server->env) };
+    *m = (struct tab_maintainer){
+        server->maintainers,
+        { server, tab_schema_ref(tablet->schema), .patience = PATIENCE_S * CH_S },
+        .batch_rows = rows,
+        .rows_max = rows,
+        .bytes_max = ch_sim_threshold(server->env, "view batch bytes", 128, TAB_BATCH_BYTES),
+        .fresh_us = ch_wall_us(server->env)
+    };
     server->maintainers = m;
     if (base_status_drop(ch_gate_spawn(&server->gate, "materialized view", maintain, m)) != BASE_OK)
         maintainer_free(m);

@@ -28,6 +28,7 @@ struct tab_maintainer {
     struct base_buf expiry_from; /* the state has no expiry before this key */
     bool has_stale, announced;   /* announced: the master knows that the first fill has ended */
     size_t batch_rows;           /* to ask for: more than a batch takes would be read in vain */
+    size_t rows_max, bytes_max;  /* TAB_BATCH_ROWS and TAB_BATCH_BYTES, or less in a simulation */
     ch_time committed, next_stale;
     int64_t fresh_us; /* as in ViewProgress, or when this maintainer began */
     /* Why no data may be added now, and why work has been postponed since the state was loaded; or

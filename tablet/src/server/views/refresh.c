@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "aggregate/fingerprint.h"
+#include "chassis/sim.h"
 #include "maintainer.h"
 
 enum { READ_MS = 500, UNCOVERED_S_MIN = 5, UNCOVERED_DAYS = 2 };
@@ -84,7 +85,7 @@ static CH_WAITS bool on_source_row(void *self, const struct tab_row *row)
     BASE_GROW(r->arena, r->fresh, r->count);
     r->fresh[r->count++] = fresh;
     r->weight += fresh.row.len + fresh.parts.len + fresh.error.len;
-    if (r->count == r->m->batch_rows || r->weight > TAB_BATCH_BYTES / 4 || !row->cell_count ||
+    if (r->count == r->m->batch_rows || r->weight > r->m->bytes_max / 4 || !row->cell_count ||
         ch_now(r->m->state.server->env) > r->ends)
         r->rest = tab_key_after(r->arena, row->key);
     return r->rest.len == 0;
@@ -140,6 +141,8 @@ static void change_parts(struct refresh *r, struct base_bytes row, struct base_b
                 r->m->query.grouped ? value : base_bytes(&fingerprint, sizeof(fingerprint));
             if (order > 0 || !base_bytes_eq(old_value, kept))
                 change_part(r, row, key, order ? BASE_BYTES_EMPTY : old_value, value);
+            else
+                ch_sim_probe(r->m->state.server->env, "view part unchanged");
             base_buf_put_lenbytes(stored, key);
             base_buf_put_lenbytes(stored, kept);
             has_new = tab_edit_next(&fresh, &key, &value);
@@ -240,7 +243,7 @@ static bool change_row(struct refresh *r, struct base_bytes row, struct base_byt
     else
         change_record(r, record, &old, &fresh);
     r->stored_rows += record.len > 0;
-    if (r->weight + tab_batch_bytes(state) < TAB_BATCH_BYTES && r->stored_rows < TAB_BATCH_ROWS &&
+    if (r->weight + tab_batch_bytes(state) < r->m->bytes_max && r->stored_rows < r->m->rows_max &&
         !base_failed(r->status))
         return true;
     r->rest = tab_key_after(r->arena, row);
@@ -280,8 +283,9 @@ static CH_WAITS struct base_status merge_records(struct refresh *r)
                                   : all.end;
     }
     r->weight = 0;
-    BASE_TRY(tab_state_scan(&r->m->state,
-                            (struct tab_scan){ NULL, spans, count, TAB_BATCH_ROWS, on_record, r }));
+    BASE_TRY(
+        tab_state_scan(&r->m->state, (struct tab_scan){ NULL, spans, count, (int64_t)r->m->rows_max,
+                                                        on_record, r }));
     BASE_TRY(base_status_copy(&r->status));
     add_rows_before(r, BASE_BYTES_EMPTY);
     return tab_groups_change(r->m, r->changes, r->change_count);
@@ -313,8 +317,10 @@ struct base_status tab_refresh(struct tab_maintainer *m, struct tab_marked rows,
         handled = m->batch_rows;
         r.rest = rows.spans[handled].start;
     }
-    if (r.rest.len)
-        m->batch_rows = MIN(handled + handled / 2 + 1, TAB_BATCH_ROWS);
+    if (r.rest.len) {
+        ch_sim_probe(server->env, "view batch cut short");
+        m->batch_rows = MIN(handled + handled / 2 + 1, m->rows_max);
+    }
     base_buf_set(rest, r.rest);
     *read += r.count;
     base_buf_free(&r.scratch);

@@ -2,6 +2,7 @@
  * tablets from merging, and draw them to the maintainer's server. */
 #include "service.h"
 
+#include "chassis/sim.h"
 #include "metadata/materialized.h"
 #include "metadata/times.h"
 #include "server/changes/record.h"
@@ -67,8 +68,10 @@ static CH_WAITS struct base_status prepare_fill(struct tab_tablet *tablet, ch_ti
     uint64_t stream = tablet->schema->inner_stream;
     *from_us = tablet->fill.from_us;
     if (tablet->fill.stream == stream &&
-        *from_us > ch_wall_us(tablet->store->env) - PREPARED_S * TAB_SECOND_US)
+        *from_us > ch_wall_us(tablet->store->env) - PREPARED_S * TAB_SECOND_US) {
+        ch_sim_probe(tablet->store->env, "view fill prepared already");
         return BASE_STATUS_OK;
+    }
     BASE_TRY(tab_changes_mark(tablet, deadline));
     *from_us = tablet->changes_us;
     BASE_TRY(tab__claim(tablet, deadline));
@@ -89,6 +92,7 @@ static CH_WAITS struct base_status list_changes(struct tab_tablet *tablet, struc
     const struct tab_iter *at;
     struct tab_key key;
     struct tab_loan loan;
+    size_t most = ch_sim_threshold(tablet->store->env, "view changes a reply", 2, CHANGES_MAX);
     tab_loan_begin(&loan, tablet, call);
     struct tab_merge *merge = tab_changes_open(tablet, after_us + 1, &claim);
     tab_change_put_prefix(&scratch, after_us + 1, BASE_BYTES_EMPTY);
@@ -97,9 +101,9 @@ static CH_WAITS struct base_status list_changes(struct tab_tablet *tablet, struc
          (at = tab_merge_at(merge)) && tab_change_parse(at->key, &key) &&
          key.timestamp_us <= reply->until_us;
          count++) {
-        reply->more =
-            (count >= CHANGES_MAX || bytes >= CHANGE_BYTES_MAX) && key.timestamp_us > after_us;
+        reply->more = (count >= most || bytes >= CHANGE_BYTES_MAX) && key.timestamp_us > after_us;
         if (reply->more) {
+            ch_sim_probe(tablet->store->env, "view changes cut short");
             reply->until_us = after_us;
             break;
         }

@@ -222,6 +222,7 @@ static CH_WAITS void cut_pieces(struct writing *writing, uint64_t table, struct 
     struct tab_view_state *state = writing->state;
     struct tab_location location = { 0 };
     struct base_buf scratch = { 0 };
+    size_t most = ch_sim_threshold(state->server->env, "view write bytes", 64, WRITE_BYTES);
     for (struct piece *piece = NULL; rest.len;) {
         struct base_bytes row, entries = tab_edit_next_row(&rest, &scratch, &row);
         bool moved_on = !piece || !tab_range_holds(location.start, location.end, row);
@@ -231,7 +232,7 @@ static CH_WAITS void cut_pieces(struct writing *writing, uint64_t table, struct 
                                                              row, tab_state_deadline(state),
                                                              &state->arena, &location)) != BASE_OK)
             location = (struct tab_location){ 0 };
-        if (moved_on || piece->entries.len >= WRITE_BYTES) {
+        if (moved_on || piece->entries.len >= most) {
             BASE_GROW(&state->arena, writing->pieces, writing->count);
             piece = &writing->pieces[writing->count++];
             *piece = (struct piece){ table, { entries.data } };
