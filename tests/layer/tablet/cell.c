@@ -15,6 +15,8 @@
 
 #define NAMES_ADDRESS "10.0.0.2:7000"
 
+bool cell_draws_thresholds;
+
 const char *ch_stamp(void)
 {
     return CH_STAMP_MARK "6 test";
@@ -70,13 +72,35 @@ static void node_init(struct cell *cell, struct cell_node *node, const struct ch
     cell_start(node);
 }
 
+/* The greatest sizes are far below the defaults too, or a small table would never have a file. */
+static void draw_flags(struct cell *cell, const char **flags)
+{
+    static const struct {
+        const char *name;
+        size_t least, most;
+    } sizes[] = {
+        { "memtable-bytes", 2 << 10, 64 << 10 },     { "log-segment-bytes", 8 << 10, 1 << 20 },
+        { "block-cache-bytes", 8 << 10, 16 << 20 },  { "in-memory-bytes", 2 << 10, 1 << 20 },
+        { "index-cache-bytes", 2 << 10, 1 << 20 },   { "compactor-bytes", 1 << 10, 1 << 20 },
+        { "tablet-split-bytes", 16 << 10, 1 << 30 },
+    };
+    ch_sim_draw_thresholds(cell->sim);
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++)
+        flags[i] = base_arena_printf(&cell->flags, "--%s=%zu", sizes[i].name,
+                                     ch_sim_threshold(ch_sim_tester_env(cell->sim), sizes[i].name,
+                                                      sizes[i].least, sizes[i].most));
+}
+
 struct cell *cell_new(uint64_t seed, size_t servers, size_t masters, const char *const *extra)
 {
     struct cell *cell = calloc(1, sizeof(*cell));
     cell->sim = ch_sim_new(seed);
     cell->level = "2";
-    for (size_t i = 0; extra && extra[i] && i < 7; i++)
-        cell->extra[i] = extra[i];
+    size_t given = 0;
+    for (; extra && extra[given] && given < 7; given++)
+        cell->extra[given] = extra[given];
+    if (cell_draws_thresholds)
+        draw_flags(cell, cell->extra + given);
     cell->names = names_double_new();
     cell->names_node = names_double_node(cell->names, cell->sim, NAMES_ADDRESS);
     cell_store_new(cell);
@@ -109,6 +133,7 @@ void cell_free(struct cell *cell)
     ch_sim_free(cell->sim);
     names_double_free(cell->names);
     cell_store_free(cell);
+    base_arena_free(&cell->flags);
     free(cell);
 }
 

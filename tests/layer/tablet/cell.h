@@ -29,9 +29,14 @@ struct cell {
     struct names_double *names;
     struct cell_node servers[CELL_NODES_MAX], masters[2], compactor;
     size_t server_count, master_count;
-    const char *extra[8];
-    const char *level; /* the feature level that nodes learn when they start */
+    const char *extra[16];
+    struct base_arena flags; /* of those that were drawn */
+    const char *level;       /* the feature level that nodes learn when they start */
 };
+
+/* Set it before cell_new. The seed then draws the sizes of memtables, caches and so on, and the
+ * product's thresholds (ch_sim_threshold). `extra` must not name those sizes. */
+extern bool cell_draws_thresholds;
 
 /* `extra`: more flags of the tabletservers, NULL-terminated, may be NULL. */
 struct cell *cell_new(uint64_t seed, size_t servers, size_t masters, const char *const *extra);

@@ -24,7 +24,8 @@ if(TARGET tablet_core AND TARGET chassis)
   file(GLOB sources CONFIGURE_DEPENDS ${here}/copies/*.c) # backups of tables, and change streams
   strata_test(test_tablet_copies SOURCES ${sources} DEPS ${doubles} LABEL layer PRIVATE_OF tablet TIMEOUT 180)
   strata_test(test_tablet_model SOURCES ${here}/model/test_tablet_model.c ${here}/model/model.c ${here}/model/dice.c
-    ${here}/model/trouble.c ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet
+    ${here}/model/trouble.c ${here}/model/reads.c ${here}/model/queries.c ${here}/model/shortcuts.c
+    ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet
     SEEDED seeds FEW_SEEDS 20)
   strata_test(test_tablet_seeks SOURCES ${here}/model/test_tablet_seeks.c ${here}/model/model.c ${here}/model/dice.c
     DEPS ${doubles} LABEL layer PRIVATE_OF tablet)

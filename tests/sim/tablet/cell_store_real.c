@@ -36,11 +36,11 @@ static void add(struct store_node *node, const char *text)
 }
 
 static void node_init(struct cell *cell, struct store_node *node, const struct ch_service_def *def,
-                      int subnet, int i, const char *const *flags)
+                      const char *subnet, int i, const char *const *flags)
 {
     memset(node, 0, sizeof(*node));
     snprintf(node->name, sizeof(node->name), "%s-%d", def->name, i);
-    snprintf(node->host, sizeof(node->host), "10.0.%d.%d", subnet, 10 + i);
+    snprintf(node->host, sizeof(node->host), "%s.%d", subnet, 10 + i);
     snprintf(node->listen, sizeof(node->listen), "%s:7000", node->host);
     snprintf(node->task, sizeof(node->task), "%s/%d", def->name, i);
     node->node = ch_sim_node(cell->sim, node->name, node->host);
@@ -71,15 +71,25 @@ static void node_init(struct cell *cell, struct store_node *node, const struct c
 
 void cell_store_new(struct cell *cell)
 {
+    struct ch_env *env = ch_sim_tester_env(cell->sim);
+    char direct[48];
+    snprintf(direct, sizeof(direct), "--direct-append-bytes=%zu",
+             ch_sim_threshold(env, "direct-append-bytes", 128, 256 << 10));
+    /* Readers take servers at loopback addresses for a cluster on one host, and hedge later. */
+    const char *subnet =
+        cell_draws_thresholds && ch_random_below(env, 4) == 0 ? "127.0.4" : "10.0.4";
     static const char *const master[] = { "--block-bytes=256KiB", "--dead-after=2s",
                                           "--trash-keep=1s", "--repair-every=300ms", NULL };
-    static const char *const server[] = {
-        "--heartbeat=200ms",           "--journal-segment-bytes=2MiB",    "--journal-segments=4",
-        "--space-reserve-bytes=64KiB", "--scrub-bytes-per-second=512KiB", NULL
-    };
-    node_init(cell, &store.master, &blk__blockmaster_service, 3, 0, master);
+    const char *const server[] = { direct,
+                                   "--heartbeat=200ms",
+                                   "--journal-segment-bytes=2MiB",
+                                   "--journal-segments=4",
+                                   "--space-reserve-bytes=64KiB",
+                                   "--scrub-bytes-per-second=512KiB",
+                                   NULL };
+    node_init(cell, &store.master, &blk__blockmaster_service, "10.0.3", 0, master);
     for (int i = 0; i < SERVERS; i++)
-        node_init(cell, &store.servers[i], &blk__blockserver_service, 4, i, server);
+        node_init(cell, &store.servers[i], &blk__blockserver_service, subnet, i, server);
     store.crashes = 0;
 }
 

@@ -1,11 +1,27 @@
 /* After random changes and faults, each materialized view must show what its query returns from the
- * table. And once the table is empty, nothing may be left in the view's state. */
+ * table. And once the table is empty, nothing may be left in the view's state.
+ *
+ * sim_materialized_model is the same test on real, simulated blockstore daemons (ON_BLOCKSTORE).
+ * Its seed draws the thresholds, so that a view's work takes several batches. */
 #include <inttypes.h>
 
+#include "cell_store.h"
 #include "seeds.h"
 #include "views.h"
 
-enum { SEEDS = 120, ROUNDS = 4, WRITES = 25, KEYS = 24, VIEWS_AT_ONCE = 3 };
+#ifndef ON_BLOCKSTORE
+#define ON_BLOCKSTORE 0
+#endif
+
+enum {
+    SEEDS = ON_BLOCKSTORE ? 60 : 120,
+    SEEDS_FOR_PROBES = ON_BLOCKSTORE ? SEEDS * 35 / 100 : SEEDS, /* CI runs that share */
+    ROUNDS = 4,
+    WRITES = 25,
+    KEYS = ON_BLOCKSTORE ? 100 : 24,
+    ROWS_A_WRITE = KEYS / 4,
+    VIEWS_AT_ONCE = 3
+};
 
 #define ONE_OF(...)    \
     ((const char *[]){ \
@@ -19,10 +35,14 @@ static const struct view {
     const char *query;
     const char *read;              /* of the view or of the query in parentheses */
     const char *instead, *failing; /* if the query can fail: one that does not, and a count */
+    const char *narrow;            /* a further read, which takes only some of the view's keys */
 } views[] = {
-    { "SELECT f['x'] AS x, _key, g, n FROM t ORDER BY x, _key" },
+    { "SELECT f['x'] AS x, _key, g, n FROM t ORDER BY x, _key",
+      .narrow = "SELECT * FROM %s WHERE x IN ('', '2') AND _key > '0007' OR x IS NULL ORDER BY x "
+                "DESC, _key DESC LIMIT 9" },
     { "SELECT " Y " AS y, " X
-      " / 4 AS x, _key AS id FROM t WHERE f['y'] > '1' AND _key >= '0004' ORDER BY y, x, id" },
+      " / 4 AS x, _key AS id FROM t WHERE f['y'] > '1' AND _key >= '0004' ORDER BY y, x, id",
+      .narrow = "SELECT * FROM %s WHERE y < 1 OR y = 3 AND x >= 0.5 ORDER BY y, x, id" },
     { "SELECT _key, g['x'] IS NULL AS lacks FROM t ORDER BY _key" },
     { "SELECT e.value AS v, _key, e.key AS q FROM t, UNNEST(MAP_ENTRIES(f)) AS e ORDER BY v, _key, "
       "q" },
@@ -39,7 +59,8 @@ static const struct view {
       "SELECT k, HLL_COUNT.EXTRACT(h) FROM %s" },
     { "SELECT f['y'] AS k, TIMESTAMP_TRUNC(_timestamp, HOUR) AS _timestamp, COUNT(*) AS c, SUM(" X
       " / 4) AS s, MAX(g['x']) AS m" HISTORY "GROUP BY 1, 2",
-      "SELECT * FROM %s ORDER BY 1, 2" },
+      "SELECT * FROM %s ORDER BY 1, 2",
+      .narrow = "SELECT * FROM %s WHERE k >= '1' ORDER BY k DESC, _timestamp DESC LIMIT 4" },
     { "SELECT DIV(6, " X ") AS k, COUNT(*) AS c FROM t GROUP BY k", NULL,
       "SELECT DIV(6, " X ") AS k, COUNT(*) FROM t WHERE " X " IS DISTINCT FROM 0 GROUP BY k",
       "SELECT COUNTIF(" X " = 0) FROM t" },
@@ -48,20 +69,33 @@ static const struct view {
       "SELECT COUNTIF(c = 2) FROM (SELECT COUNT(*) AS c FROM t GROUP BY f['x'])" },
 };
 
-static const char *const probes[] = { "crash",
-                                      "MutateRows",
-                                      "DropRowRange",
-                                      "ModifyColumnFamilies",
-                                      "SplitTablet",
-                                      "MergeTablets",
-                                      "MoveTablet",
-                                      "failed rows",
-                                      "view row due",
-                                      "view catches up",
-                                      "view filled again",
-                                      "view batch repeated",
-                                      "view batch fenced off",
-                                      "view group computed from its members" };
+static const char *const probes[] = {
+    "crash",
+    "MutateRows",
+    "DropRowRange",
+    "ModifyColumnFamilies",
+    "SplitTablet",
+    "MergeTablets",
+    "MoveTablet",
+    "failed rows",
+    "view row due",
+    "view filled again",
+    "view batch repeated",
+    "view batch fenced off",
+    "view group computed from its members",
+#if ON_BLOCKSTORE
+    "sql key fields pushed down", /* a view's keys sort as their fields do */
+    "sql read in the order of fields",
+    "view batch cut short",
+    "view changes cut short", /* the rest follows from the time of the last change */
+    "view part unchanged",    /* equal fingerprints stand for equal rows of the view */
+    "view group updated by its difference", /* its totals can subtract a row's old part */
+    "view group put off by a full batch",
+    "view fill prepared already", /* the tablet has recorded all changes since then */
+#else
+    "view catches up", /* after full disks */
+#endif
+};
 enum { PROBES = sizeof(probes) / sizeof(probes[0]) };
 
 static struct {
@@ -164,13 +198,34 @@ static CH_WAITS void change_table(void)
 static CH_WAITS void write_some(void)
 {
     const char *entries = "";
-    for (int rows = 1 + roll(6); rows > 0; rows--)
+    for (int rows = 1 + roll(ROWS_A_WRITE); rows > 0; rows--)
         entries = TEXT("%s{'rowKey':<%s>,'mutations':[%s%s]},", entries, key_of(roll(KEYS)),
                        some_mutation(), roll(2) ? some_mutation() : "");
     attempt("MutateRows", TEXT("{'tableName':'" CELL_TABLE "','entries':[%s]}", entries));
 }
 
 /* ---- faults ---- */
+
+static CH_WAITS void trouble_disks(void)
+{
+#if ON_BLOCKSTORE
+    cell_store_trouble(cell);
+#else
+    struct blk_double_faults full = world.disks;
+    full.full = "no space";
+    blk_double_faults(&full);
+    pass_time(CH_S);
+#endif
+}
+
+static void calm_disks(void)
+{
+#if ON_BLOCKSTORE
+    cell_store_calm(cell);
+#else
+    blk_double_faults(&world.disks);
+#endif
+}
 
 static void reshape(void *arg)
 {
@@ -201,10 +256,7 @@ static void make_trouble(void *arg)
         } else if (what == 3) {
             ch_sim_net_cut(cell->sim, node->host, cell->servers[roll(SERVERS)].host, true);
         } else if (what > 7) {
-            struct blk_double_faults full = world.disks;
-            full.full = "no space";
-            blk_double_faults(&full);
-            pass_time(CH_S);
+            trouble_disks();
         } else if (what > 3) { /* a delayed maintainer may have been replaced when it goes on */
             OK(ch_fault_set(node->env, node == cell->masters ? "view_complete" : "view_write",
                             ONE_OF("fail@0.3", "delay:1500")));
@@ -212,7 +264,7 @@ static void make_trouble(void *arg)
         pass_time(roll(3000) * CH_MS);
         ch_sim_pause(node->node, false);
         ch_sim_net_heal(cell->sim);
-        blk_double_faults(&world.disks);
+        calm_disks();
         if (ch_sim_running(node->node))
             OK(ch_fault_set(node->env, node == cell->masters ? "view_complete" : "view_write",
                             "off"));
@@ -231,6 +283,10 @@ static CH_WAITS void check_view(const char *id, const struct view *view)
         const char *right =
             TEXT("%s/ %s", result_of(TEXT(read, TEXT("(%s)", view->instead ?: view->query))),
                  view->failing ? result_of(view->failing) : "0 ");
+        if (view->narrow) {
+            shown = TEXT("%s/ %s", shown, result_of(TEXT(view->narrow, id)));
+            right = TEXT("%s/ %s", right, result_of(TEXT(view->narrow, TEXT("(%s)", view->query))));
+        }
         if (*failed != '0')
             ch_sim_probe(env, "failed rows");
         if (strcmp(shown, right) == 0)
@@ -278,7 +334,7 @@ static CH_WAITS void play(void)
                family_request(i ? "f" : "g", TEXT("'update':{'gcRule':%s}", some_rule())), BASE_OK);
     world.disks =
         (struct blk_double_faults){ 50 * CH_US, roll(2) ? CH_MS : 30 * CH_MS, roll(3) ? 0 : 10 };
-    blk_double_faults(&world.disks);
+    calm_disks();
     for (int i = 0; i < VIEWS_AT_ONCE; i++) {
         write_some();
         replace_view(i);
@@ -299,10 +355,13 @@ static CH_WAITS void play(void)
 
 Test(materialized_model, seeds)
 {
+    cell_draws_thresholds = ON_BLOCKSTORE;
     FOR_SEEDS (seed, 1, SEEDS)
         run_with_views(play, seed,
-                       FLAGS(seed % 2 ? "--memtable-bytes=2KiB" : "--memtable-bytes=16KiB",
-                             "--log-segment-bytes=32KiB", "--compactor-bytes=2KiB"));
-    for (size_t i = 0; seeds_count(SEEDS) >= SEEDS && i < PROBES; i++)
+                       ON_BLOCKSTORE
+                           ? NULL
+                           : FLAGS(seed % 2 ? "--memtable-bytes=2KiB" : "--memtable-bytes=16KiB",
+                                   "--log-segment-bytes=32KiB", "--compactor-bytes=2KiB"));
+    for (size_t i = 0; seeds_count(SEEDS) >= SEEDS_FOR_PROBES && i < PROBES; i++)
         cr_expect(world.reached[i], "no seed had this: %s", probes[i]);
 }

@@ -45,24 +45,16 @@ struct answer expect(const char *method, const char *json, enum base_code code, 
     return answer;
 }
 
-static const char *escaped(const char *text)
-{
-    struct base_buf out = { 0 };
-    for (; *text; text++)
-        base_buf_printf(&out, strchr("'\"<\\", *text) ? "\\u%04x" : "%c", *text);
-    return ask_text(&out, &arena);
-}
-
 const char *view_request(const char *id, const char *query)
 {
     return TEXT("{'parent':'" CELL_INSTANCE
                 "','materializedViewId':'%s','materializedView':{'query':'%s'}}",
-                id, escaped(query));
+                id, ask_escape(query, &arena));
 }
 
 const char *query_request(const char *query)
 {
-    return TEXT("{'instanceName':'" CELL_INSTANCE "','query':'%s'}", escaped(query));
+    return TEXT("{'instanceName':'" CELL_INSTANCE "','query':'%s'}", ask_escape(query, &arena));
 }
 
 void create_view(const char *id, const char *query)

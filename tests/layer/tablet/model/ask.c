@@ -11,13 +11,35 @@
 #include "strata/tablet/v1/tablet.strata.h"
 #include "strata/tablet/v1/views.strata.h"
 
-enum { REPLIES_MAX = 100, PATIENCE_S = 60 };
+enum { PATIENCE_S = 60 };
 
 char *ask_text(struct base_buf *text, struct base_arena *arena)
 {
     char *copy = base_bytes_cstr(arena, base_buf_bytes(text));
     base_buf_free(text);
     return copy;
+}
+
+const char *ask_escape(const char *text, struct base_arena *arena)
+{
+    struct base_buf out = { 0 };
+    for (; *text; text++)
+        base_buf_printf(&out, strchr("'\"<\\", *text) ? "\\u%04x" : "%c", *text);
+    return ask_text(&out, arena);
+}
+
+static void put_bytes(struct base_buf *json, struct base_bytes bytes)
+{
+    Google__Protobuf__BytesValue value = GOOGLE__PROTOBUF__BYTES_VALUE__INIT;
+    value.value = ch_data_of(bytes);
+    base_status_drop(ch_proto_to_json(&value.base, false, json));
+}
+
+const char *ask_bytes(struct base_bytes bytes, struct base_arena *arena)
+{
+    struct base_buf json = { 0 };
+    put_bytes(&json, bytes);
+    return ask_text(&json, arena);
 }
 
 static const struct ch_method *method_named(const char *name)
@@ -41,14 +63,13 @@ static const struct ch_method *method_named(const char *name)
 
 void *ask_parse(const char *method, const char *text, struct base_arena *arena)
 {
-    Google__Protobuf__BytesValue bytes = GOOGLE__PROTOBUF__BYTES_VALUE__INIT;
     struct base_buf json = { 0 };
     ProtobufCMessage *request;
     for (const char *at = text; *at; at++) {
         if (*at == '<') {
-            bytes.value = ch_data_of(base_bytes(at + 1, strcspn(at + 1, ">")));
-            base_status_drop(ch_proto_to_json(&bytes.base, false, &json));
-            at += bytes.value.len + 1;
+            size_t len = strcspn(at + 1, ">");
+            put_bytes(&json, base_bytes(at + 1, len));
+            at += len + 1;
         } else if (*at != ',' || !strchr("]}", at[1])) { /* a list may end with a comma */
             base_buf_put_u8(&json, *at == '\'' ? '"' : (uint8_t)*at);
         }
@@ -67,7 +88,8 @@ static CH_WAITS struct base_status follow(struct ch_client_stream *stream, const
     BASE_TRY(ch_stream_send(stream, request));
     BASE_TRY(ch_stream_close_send(stream));
     for (;; answer->count++) {
-        BASE_ASSERT(answer->count < REPLIES_MAX);
+        BASE_GROW(arena, answer->replies, answer->count);
+        answer->replies[answer->count] = NULL;
         BASE_TRY(ch_stream_recv(stream, arena, &answer->replies[answer->count]));
         if (!answer->replies[answer->count])
             return BASE_STATUS_OK;
@@ -79,7 +101,7 @@ struct answer ask(struct cell *cell, size_t server, const char *name, const char
 {
     const struct ch_method *method = method_named(name);
     const void *request = ask_parse(name, json, arena);
-    struct answer answer = { .replies = BASE_NEW_ARRAY(arena, void *, REPLIES_MAX) };
+    struct answer answer = { .replies = BASE_NEW(arena, void *) };
     struct ch_client *client =
         ch_client_new(ch_sim_tester_env(cell->sim), cell->servers[server].address, NULL);
     struct ch_call_options options = { .deadline = cell_in(cell, PATIENCE_S * CH_S),
@@ -121,10 +143,12 @@ void ask_put_cell(struct base_buf *out, struct base_bytes row, const struct tab_
     base_buf_put_u8(out, ';');
 }
 
-/* Rows are small here, so none is split or taken back. */
+/* A client gets each row in one message, so none is taken back. */
 static void put_rows(struct base_buf *out, const Google__Bigtable__V2__ReadRowsResponse *message)
 {
     struct base_bytes row = BASE_BYTES_EMPTY;
+    struct base_bytes label = BASE_BYTES_EMPTY;
+    struct base_buf value = { 0 };
     struct tab_cell cell = { 0 };
     for (size_t i = 0; i < message->n_chunks; i++) {
         const Google__Bigtable__V2__ReadRowsResponse__CellChunk *chunk = message->chunks[i];
@@ -134,11 +158,18 @@ static void put_rows(struct base_buf *out, const Google__Bigtable__V2__ReadRowsR
             cell.family = ch_bytes_of(chunk->family_name->value);
         if (chunk->qualifier)
             cell.qualifier = ch_bytes_of(chunk->qualifier->value);
-        cell.timestamp_us = chunk->timestamp_micros;
-        cell.value = ch_bytes_of(chunk->value);
-        ask_put_cell(out, row, &cell,
-                     chunk->n_labels ? ch_bytes_of(chunk->labels[0]) : BASE_BYTES_EMPTY);
+        if (value.len == 0) {
+            cell.timestamp_us = chunk->timestamp_micros;
+            label = chunk->n_labels ? ch_bytes_of(chunk->labels[0]) : BASE_BYTES_EMPTY;
+        }
+        base_buf_put_bytes(&value, ch_bytes_of(chunk->value));
+        if (chunk->value_size) /* the value goes on in the next chunk */
+            continue;
+        cell.value = base_buf_bytes(&value);
+        ask_put_cell(out, row, &cell, label);
+        base_buf_clear(&value);
     }
+    base_buf_free(&value);
     if (message->request_stats)
         base_status_drop(ch_proto_to_json(&message->request_stats->base, false, out));
 }

@@ -23,6 +23,10 @@ void ask_put_cell(struct base_buf *out, struct base_bytes row, const struct tab_
                   struct base_bytes label);
 /* The cells of ReadRows in that form, the keys of SampleRowKeys, or else JSON with ' for ". */
 const char *ask_show(struct answer answer, struct base_arena *arena);
+/* A text such as a query, as it must stand between the quotes of a request. */
+const char *ask_escape(const char *text, struct base_arena *arena);
+/* Any bytes as a value of a request, with their quotes. */
+const char *ask_bytes(struct base_bytes bytes, struct base_arena *arena);
 /* Frees the buffer. */
 char *ask_text(struct base_buf *text, struct base_arena *arena);
 

@@ -3,18 +3,18 @@
  * Timestamps are at half past, and cells expire at a quarter to. So clocks need not agree. */
 #include "world.h"
 
-static long long some_time(void)
+long long some_time(void)
 {
     return world.begun_us + HOUR_US * 3 / 2 - roll((size_t)world.times) * HOUR_US;
 }
 
-static const char *some_qualifier(void)
+const char *some_qualifier(void)
 {
     return (
         const char *[QUALIFIERS]){ "p", "pq", "", "q", "o", "r" }[roll((size_t)world.qualifiers)];
 }
 
-static int some_family(bool must_exist)
+int some_family(bool must_exist)
 {
     int family;
     do
@@ -37,18 +37,22 @@ const char *dice_target(void)
 
 /* ---- writes ---- */
 
+/* A large value begins with its number, so that a test of values tells it from an empty one. */
+static const char *some_value(void)
+{
+    if (world.large_bytes && roll(8) == 0)
+        return TEXT("%03d%0*d", roll(1000), world.large_bytes * (roll(3) ? 2 : 11) / 2, 0);
+    return TEXT("%0*d", roll(3) ? 3 : 8, roll(1000));
+}
+
 static const char *some_cell(int family)
 {
     int kind = world.model.families[family].kind, origin = roll(3);
     long long when = roll(20) ? some_time() + (roll(origin == 2 ? 3 : 30) ? 0 : 7) : -1;
     if (kind <= PLAIN)
         return TEXT("{'timestampOrigin':%d,'setCell':{'familyName':'%c','columnQualifier':<%s>,'"
-                    "timestampMicros':'%lld','value':<%0*d>}}",
-                    origin, 'a' + family, some_qualifier(), when,
-                    world.large_values && roll(8) == 0 ? (roll(3) ? 6000 : 33000)
-                    : roll(3)                          ? 3
-                                                       : 8,
-                    roll(1000));
+                    "timestampMicros':'%lld','value':<%s>}}",
+                    origin, 'a' + family, some_qualifier(), when, some_value());
     bool merge = roll(6) == 0;
     const char *input = TEXT("{'intValue':%d}", kind == DISTINCT ? roll(8) : roll(2000) - 1000);
     if (merge)
@@ -80,6 +84,65 @@ const char *dice_mutations(int least)
     return list;
 }
 
+bool is_hot(int row)
+{
+    return row / CLIENTS % 40 == 20;
+}
+
+int dice_row(int client)
+{
+    int row;
+    do /* the hot rows get about a third of the rolls */
+        row = client + CLIENTS * roll(ROWS / CLIENTS);
+    while (ON_BLOCKSTORE && !is_hot(row) && roll(20));
+    return row;
+}
+
+static const char *entry_of(int row, const char *mutations)
+{
+    return TEXT("'rowKey':<%s>,'mutations':[%s]", model_keys[row], mutations);
+}
+
+static bool is_refused(const char *mutations)
+{
+    struct model_row unused;
+    unused.count = 0;
+    const void *request =
+        ask_parse("MutateRow", TEXT("{%s}", entry_of(0, mutations)), &world.model.arena);
+    return model_write(&world.model, request, world.begun_us, &unused, NULL) != BASE_OK;
+}
+
+/* Rows grow only if most deletions of rows and families are left out. */
+const char *dice_large_entry(int row)
+{
+    const char *mutations = "";
+    for (int count = is_hot(row) ? 16 : 1 + roll(3); count > 0;) {
+        const char *more = dice_mutations(1);
+        bool wipes = strstr(more, "FromRow") || strstr(more, "FromFamily");
+        if (strstr(more, "'-1'") || (wipes && roll(4)) || is_refused(more))
+            continue;
+        mutations = TEXT("%s%s", mutations, more);
+        count--;
+    }
+    return entry_of(row, mutations);
+}
+
+const char *dice_same_entry(int row)
+{
+    struct model *model = &world.model;
+    struct base_buf mutations = { 0 };
+    for (size_t i = 0; i < model->rows[row].count; i++) {
+        const struct tab_cell *cell = &model->rows[row].cells[i].is;
+        if (model->families[cell->family.data[0] - 'a'].kind == PLAIN)
+            base_buf_printf(&mutations,
+                            "{'setCell':{'familyName':'%.*s','columnQualifier':<%.*s>,'"
+                            "timestampMicros':'%lld','value':%s}},",
+                            BASE_FMT(cell->family), BASE_FMT(cell->qualifier),
+                            (long long)cell->timestamp_us, ask_bytes(cell->value, &model->arena));
+    }
+    return mutations.len ? entry_of(row, ask_text(&mutations, &model->arena)) : NULL;
+}
+
 const char *dice_rule(void)
 {
     return TEXT("{'familyName':'%c','columnQualifier':<%s>,%s},",
@@ -104,7 +167,8 @@ static const char *some_leaf(int may)
 {
     switch (roll(12)) {
     case 0:
-        return ONE_OF("'rowKeyRegexFilter':<[ab].*>", "'rowKeyRegexFilter':<b1>",
+        return ONE_OF("'rowKeyRegexFilter':<[ab].*>",
+                      TEXT("'rowKeyRegexFilter':<%s>", model_keys[ROWS / 2]),
                       "'blockAllFilter':true");
     case 1:
         return TEXT("'familyNameRegexFilter':'%s'", ONE_OF("a", "b", "[acd]"));
@@ -157,8 +221,8 @@ const char *dice_filter(void)
 const char *dice_row_set(void)
 {
     const char *keys = "", *ranges = "";
-    for (int count = roll(4); count > 0; count--) {
-        int start = roll(ROWS), end = start + 1 + roll(5);
+    for (int count = roll(4 + ROWS / 32); count > 0; count--) {
+        int start = roll(ROWS), end = start + 1 + roll(roll(2) ? 5 : 1 + ROWS / 2);
         if (roll(3) == 0)
             keys = TEXT("%s<%s>,", keys, model_keys[start]);
         else

@@ -13,7 +13,15 @@
 typedef Google__Bigtable__V2__RowFilter row_filter;
 typedef Google__Bigtable__V2__Mutation mutation;
 
+#if ON_BLOCKSTORE
+/* A colon sorts after the digits, so these keys are not in the order of their first field. */
+#define NINE(p) p, p "0", p "1", p "2", p "3", p "4", p "5", p "6", p "7"
+#define KEYS(k) NINE(k ":1"), NINE(k ":2"), NINE(k ":3")
+const char *const model_keys[ROWS] = { KEYS("a1"), KEYS("a2"), KEYS("a"), KEYS("b11"), KEYS("b1"),
+                                       KEYS("b"),  KEYS("c1"), KEYS("c"), KEYS("d") };
+#else
 const char *const model_keys[ROWS] = { "a", "a1", "a2", "b", "b1", "b11", "c", "c1", "d" };
+#endif
 
 /* ---- rows ---- */
 
@@ -266,18 +274,20 @@ static bool in_rows(const Google__Bigtable__V2__RowSet *rows, struct base_bytes 
     return in;
 }
 
-const char *model_read(struct model *model, const Google__Bigtable__V2__ReadRowsRequest *request)
+const char *model_read(const struct model *model,
+                       const Google__Bigtable__V2__ReadRowsRequest *request, const bool *left_out,
+                       struct base_arena *arena)
 {
     struct base_buf out = { 0 };
     int64_t left = request->rows_limit ?: ROWS;
     for (int i = 0; i < ROWS && left; i++) {
         int row = request->reversed ? ROWS - 1 - i : i;
         struct base_bytes key = base_bytes_str(model_keys[row]);
-        if (!request->rows || in_rows(request->rows, key))
+        if (!(left_out && left_out[row]) && (!request->rows || in_rows(request->rows, key)))
             left -= look(model, key, &model->rows[row], request->authorized_view_name.len,
                          request->filter, &out);
     }
-    return ask_text(&out, &model->arena);
+    return ask_text(&out, arena);
 }
 
 /* ---- writes ---- */

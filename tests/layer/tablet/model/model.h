@@ -6,7 +6,12 @@
 
 #include "ask.h"
 
-enum { ROWS = 9, FAMILIES = 4, QUALIFIERS = 6, CELLS_MAX = 256 };
+/* On the real blockstore the table is large enough for files of many blocks. */
+#ifndef ON_BLOCKSTORE
+#define ON_BLOCKSTORE 0
+#endif
+
+enum { ROWS = ON_BLOCKSTORE ? 243 : 9, FAMILIES = 4, QUALIFIERS = 6, CELLS_MAX = 256 };
 #define HOUR_US 3600000000LL
 extern const char *const model_keys[ROWS];
 
@@ -37,6 +42,7 @@ struct model_row {
 struct model {
     struct base_arena arena;
     bool micros;
+    bool has_fields; /* its row key schema has the texts k and n, with a colon between them */
     struct model_family families[FAMILIES];
     struct model_view view;
     struct model_row rows[ROWS];
@@ -50,6 +56,9 @@ enum base_code model_write(struct model *model, const void *request, int64_t now
                            struct model_row *row, bool *matched);
 /* As ask_show gives them. */
 const char *model_show(struct model *model, const char *key, const struct model_row *row);
-const char *model_read(struct model *model, const Google__Bigtable__V2__ReadRowsRequest *request);
+/* Leaves out each row i with left_out[i], unless that is NULL. */
+const char *model_read(const struct model *model,
+                       const Google__Bigtable__V2__ReadRowsRequest *request, const bool *left_out,
+                       struct base_arena *arena);
 
 #endif

@@ -2,13 +2,17 @@
  * split, merged, moved and compacted.
  *
  * A seed has rounds. In each, clients work side by side on rows of their own. Then the schema, the
- * view or the clock changes, and the table is scanned. A write without an answer must have happened
- * wholly or not at all. One with a token is repeated, and must count once.
+ * view or the clock changes, and the table is scanned and queried. A write without an answer must
+ * have happened wholly or not at all. One with a token is repeated, and must count once.
+ *
+ * sim_tablet_model is the same test on real, simulated blockstore daemons (ON_BLOCKSTORE). Its
+ * table is larger, and its seed draws the thresholds, so that it takes the paths of shortcuts.c.
  *
  * STRATA_SEEDS, STRATA_SEEDS_FROM or STRATA_SEED choose the seeds. STRATA_VERBOSE=1 shows each
  * call. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "blk_double.h"
@@ -19,11 +23,13 @@
 #include "world.h"
 
 enum {
-    SEEDS = 160,
+    SEEDS = ON_BLOCKSTORE ? 120 : 160,
+    CI_PERCENT = 35,
     ROUNDS = 5,
-    CLIENTS = 3,
     STEPS = 8,
-    SCANS = 3,
+    SCANS = ON_BLOCKSTORE ? 12 : 3,
+    QUERIES = ON_BLOCKSTORE ? 12 : 1,
+    ENTRIES_MAX = 20, /* of a MutateRows */
     SKEW_US = 101000,
     PATIENCE_S = 120
 };
@@ -34,13 +40,17 @@ static unsigned long long seed;
 static const char *repeatable[ROWS]; /* a write with a token, which has been applied */
 static const char *const *lie;       /* the cell gets lie[1] where a request has lie[0] */
 
-static void must(bool good, const char *request, const char *wanted, const char *got)
+void must(bool good, const char *request, const char *wanted, const char *got)
 {
     if (good)
         return;
+    size_t same = 0;
+    while (wanted && wanted[same] && wanted[same] == got[same])
+        same++;
+    same -= MIN(same, 300); /* a long answer is shown from shortly before the difference */
     if (!lie)
         fprintf(stderr, "seed %llu: %.2000s\n  model: %.2000s\n  cell:  %.2000s\n", seed, request,
-                wanted, got);
+                wanted ? wanted + same : "nothing", got + same);
     _exit(1);
 }
 
@@ -56,40 +66,44 @@ static bool is_unknown(enum base_code code)
     return code == BASE_UNAVAILABLE || code == BASE_DEADLINE_EXCEEDED || code == BASE_CANCELLED;
 }
 
-static CH_WAITS struct answer call(const char *method, const char *json)
+static CH_WAITS struct answer call_in(struct base_arena *arena, const char *method,
+                                      const char *json)
 {
     const char *at = lie ? strstr(json, lie[0]) : NULL;
     if (at)
         json = TEXT("%.*s%s%s", (int)(at - json), json, lie[1], at + strlen(lie[0]));
     size_t server = trouble_survivor();
-    return ask(world.cell, server, method, json, &model->arena);
+    return ask(world.cell, server, method, json, arena);
 }
 
-static CH_WAITS struct answer insist(const char *method, const char *json)
+struct answer insist_in(struct base_arena *arena, const char *method, const char *json)
 {
     for (ch_time until = ch_in(world.env, PATIENCE_S * CH_S);; rest(CH_S)) {
-        struct answer answer = call(method, json);
+        struct answer answer = call_in(arena, method, json);
         if (!is_unknown(answer.code))
             return answer;
         must(ch_now(world.env) < until, json, "an answer", answer.error);
     }
 }
 
+static CH_WAITS struct answer call(const char *method, const char *json)
+{
+    return call_in(&model->arena, method, json);
+}
+
+static CH_WAITS struct answer insist(const char *method, const char *json)
+{
+    return insist_in(&model->arena, method, json);
+}
+
 static void tempt_fate(void)
 {
+    if (ON_BLOCKSTORE && roll(60) == 0)
+        trouble_store();
     if (roll(100) == 0)
         trouble_crash();
     if (roll(12) == 0)
         trouble_reshape();
-}
-
-static CH_WAITS void check_read(const char *json)
-{
-    const char *got = ask_show(insist("ReadRows", json), &model->arena);
-    const char *wanted = model_read(model, ask_parse("ReadRows", json, &model->arena));
-    must(strcmp(wanted, got) == 0, json, wanted, got);
-    if (*got)
-        reached(strstr(json, BY_VIEW) ? "read by a view" : "read");
 }
 
 /* ---- writes ---- */
@@ -107,6 +121,7 @@ static struct write plan(int row, const char *method, const char *target, const 
 {
     struct write write = { row, method, TEXT("{%s,%s}", target, fields), .begun_us = now_us() };
     struct model_row unused = model->rows[row];
+    world.written_until[row] = CH_NEVER;
     write.request = ask_parse(method, write.json, &model->arena);
     write.code = model_write(model, write.request, write.begun_us, &unused, &write.matched);
     return write;
@@ -160,6 +175,7 @@ static CH_WAITS void settle(struct write *write, enum base_code code, const char
         find_out(write, code);
     else
         model_write(model, write->request, now_us(), &model->rows[write->row], &write->matched);
+    world.written_until[write->row] = ch_now(world.env);
     if (!code)
         reached(strstr(write->json, BY_VIEW) ? "write by a view" : write->method);
 }
@@ -198,21 +214,69 @@ static CH_WAITS void mutate_row(int row)
         repeatable[row] = write.json;
 }
 
-static CH_WAITS void mutate_rows(int row)
+/* The rows differ, and `entry_of` makes the entry of each. One that is refused fails them all. */
+static CH_WAITS void mutate_rows(const char *target, const int *rows, size_t count,
+                                 const char *(*entry_of)(int row))
 {
-    int other = (row + CLIENTS) % ROWS;
-    const char *target = dice_target(), *first = some_entry(row), *second = some_entry(other);
-    struct write writes[] = { plan(row, "MutateRow", target, first),
-                              plan(other, "MutateRow", target, second) };
-    writes[0].code = writes[1].code = writes[0].code ?: writes[1].code;
-    struct answer answer =
-        call("MutateRows", TEXT("{%s,'entries':[{%s},{%s}]}", target, first, second));
-    const Google__Bigtable__V2__MutateRowsResponse *reply = answer.replies[0];
-    for (int i = 0; i < 2; i++) {
-        writes[i].method = "MutateRows";
-        settle(&writes[i], answer.code ?: (enum base_code)reply->entries[i]->status->code,
-               answer.error);
+    struct write writes[ENTRIES_MAX];
+    enum base_code refused = BASE_OK;
+    struct base_buf entries = { 0 };
+    for (size_t i = 0; i < count; i++) {
+        const char *entry = entry_of(rows[i]);
+        writes[i] = plan(rows[i], "MutateRow", target, entry);
+        refused = refused ?: writes[i].code;
+        base_buf_printf(&entries, "{%s},", entry);
     }
+    struct answer answer =
+        call("MutateRows", TEXT("{%s,'entries':[%s]}", target, ask_text(&entries, &model->arena)));
+    for (size_t i = 0, message = 0, at = 0; i < count; i++) {
+        enum base_code code = answer.code;
+        if (!code) {
+            const Google__Bigtable__V2__MutateRowsResponse *reply = answer.replies[message];
+            must(reply && reply->entries[at]->index == (int64_t)i, "MutateRows",
+                 "each entry's status, in order", "another");
+            code = (enum base_code)reply->entries[at++]->status->code;
+            message += at == reply->n_entries;
+            at %= reply->n_entries;
+        }
+        writes[i].method = "MutateRows";
+        writes[i].code = refused;
+        settle(&writes[i], code, answer.error);
+    }
+}
+
+/* Writes a client's hot rows, most of its empty ones, and some others. */
+static CH_WAITS void load(int first_row)
+{
+    int rows[ENTRIES_MAX];
+    size_t count = 0;
+    for (int row = first_row; row < ROWS; row += CLIENTS) {
+        size_t cells = model->rows[row].count;
+        if (cells < CELLS_MAX / 2 && (is_hot(row) || roll(8) < (cells ? 1 : 6)))
+            rows[count++] = row;
+        if (count == ENTRIES_MAX || (count && row + CLIENTS >= ROWS)) {
+            tempt_fate();
+            mutate_rows(BY_TABLE, rows, count, dice_large_entry);
+            count = 0;
+        }
+    }
+}
+
+/* Writes the plain cells of a row again as they are. No answer may change, but memtables fill, so
+ * files come and go under a read with a limit or a query, which cannot leave the row out. */
+static void rewrite_row(void *arg)
+{
+    CH_FIBER_ENTRY();
+    int row = dice_row(roll(CLIENTS));
+    const char *entry = dice_same_entry(row);
+    if (!entry)
+        return;
+    struct write write = plan(row, "MutateRow", BY_TABLE, entry);
+    world.written_until[row] = 0;
+    struct answer answer = call(write.method, write.json);
+    must(!answer.code || is_unknown(answer.code), write.json, "OK", answer.error);
+    if (answer.code)
+        find_out(&write, true);
 }
 
 static CH_WAITS void check_and_mutate(int row)
@@ -244,9 +308,13 @@ static CH_WAITS void read_modify_write(int row)
 static void client(void *first_row)
 {
     CH_FIBER_ENTRY();
+    if (ON_BLOCKSTORE)
+        load(*(int *)first_row);
     for (int step = 0; step < STEPS; step++) {
-        int row = *(int *)first_row + CLIENTS * roll(ROWS / CLIENTS), what = roll(12);
+        int row = dice_row(*(int *)first_row), what = roll(12);
         tempt_fate();
+        if (roll(STEPS) == 0)
+            check_scan(0);
         if (what == 0) {
             check_read(TEXT("{%s,'rows':{'rowKeys':[<%s>]},'filter':%s}", dice_target(),
                             model_keys[row], dice_filter()));
@@ -258,7 +326,7 @@ static void client(void *first_row)
         } else if (what < 5) {
             check_and_mutate(row);
         } else if (what < 7) {
-            mutate_rows(row);
+            mutate_rows(dice_target(), (int[]){ row, (row + CLIENTS) % ROWS }, 2, some_entry);
         } else {
             mutate_row(row);
         }
@@ -332,6 +400,8 @@ static CH_WAITS void change_view(void)
 static CH_WAITS void drop_rows(void)
 {
     const char *prefix = roll(8) ? model_keys[roll(ROWS)] : "";
+    if (ON_BLOCKSTORE && *prefix)
+        prefix = TEXT("%.*s", 1 + roll(strlen(prefix)), prefix);
     administer("DropRowRange",
                TEXT("{'name':'" CELL_TABLE "',%s}", *prefix ? TEXT("'rowKeyPrefix':<%s>", prefix)
                                                             : "'deleteAllDataFromTable':true"),
@@ -353,7 +423,7 @@ static CH_WAITS void pass_an_hour(void)
 
 static CH_WAITS void change_something(void)
 {
-    int what = roll(8);
+    int what = roll(ON_BLOCKSTORE ? 10 : 8); /* a large file seldom expires as a whole */
     if (roll(8) == 0)
         trouble_crash();
     if (roll(3) == 0)
@@ -367,8 +437,25 @@ static CH_WAITS void change_something(void)
     else
         pass_an_hour();
     for (int row = 0; row < ROWS; row++)
-        if (model_collect(model, &model->rows[row], now_us()) && what == 7)
+        if (model_collect(model, &model->rows[row], now_us()) && what >= 7)
             reached("cells expired");
+}
+
+static CH_WAITS void check_table(void)
+{
+    check_read("{" BY_TABLE "}");
+    for (int i = 0; i < SCANS + QUERIES; i++) {
+        struct ch_gather writer;
+        ch_gather_init(&writer, "writer");
+        tempt_fate();
+        if (ON_BLOCKSTORE && roll(2))
+            ch_gather_add(&writer, rewrite_row, NULL);
+        if (roll(SCANS + QUERIES) < SCANS)
+            check_scan(roll(2) * roll(roll(2) ? 5 : 1 + ROWS / 2));
+        else
+            check_query();
+        ch_gather_wait(&writer);
+    }
 }
 
 /* ---- a seed ---- */
@@ -377,6 +464,7 @@ static CH_WAITS void make_table(void)
 {
     const char *families = "";
     model->micros = roll(3) == 0;
+    model->has_fields = ON_BLOCKSTORE && is_new_level() && roll(2);
     for (int i = 0; i < FAMILIES; i++) {
         model->families[i] = dice_family();
         model->families[0].kind = PLAIN;
@@ -384,8 +472,8 @@ static CH_WAITS void make_table(void)
     }
     administer("CreateTable",
                TEXT("{'parent':'" CELL_INSTANCE
-                    "','tableId':'t','table':{'granularity':'%s',%s'columnFamilies':{%s}}}",
-                    model->micros ? "MICROS" : "MILLIS",
+                    "','tableId':'t','table':{'granularity':'%s',%s%s'columnFamilies':{%s}}}",
+                    model->micros ? "MICROS" : "MILLIS", model->has_fields ? KEY_FIELDS : "",
                     roll(6) ? "" : "'changeStreamConfig':{'retentionPeriod':'86400s'},", families),
                BASE_ALREADY_EXISTS);
     change_view();
@@ -396,14 +484,16 @@ static void play(void *arg)
     CH_FIBER_ENTRY();
     static int first_rows[CLIENTS] = { 0, 1, 2 };
     world.begun_us = (now_us() + SKEW_US) / HOUR_US * HOUR_US;
-    world.qualifiers = 1 + roll(4);
-    world.times = 1 + roll(5);
-    world.large_values = roll(8) == 0;
+    world.qualifiers = 1 + roll(ON_BLOCKSTORE ? QUALIFIERS : 4);
+    world.times = 1 + roll(ON_BLOCKSTORE ? 9 : 5);
+    world.large_bytes = ON_BLOCKSTORE ? 300 * roll(2) : roll(8) ? 0 : 6000;
     ch_gate_init(&world.troubles, world.env, "troubles");
     rest(CH_S);
     make_table();
+#if !ON_BLOCKSTORE
     blk_double_faults(&(struct blk_double_faults){ 50 * CH_US, roll(3) ? 300 * CH_US : 3 * CH_MS,
                                                    roll(3) ? 0 : 10 });
+#endif
     for (int round = 0; round < ROUNDS; round++) {
         struct ch_gather clients;
         ch_gather_init(&clients, "clients");
@@ -411,16 +501,14 @@ static void play(void *arg)
             ch_gather_add(&clients, client, &first_rows[i]);
         ch_gather_wait(&clients);
         change_something();
-        check_read("{" BY_TABLE "}");
-        for (int i = 0; i < SCANS; i++) {
-            tempt_fate();
-            check_read(TEXT("{%s,'rows':%s,'filter':%s,'reversed':%s,'rowsLimit':%d}",
-                            dice_target(), dice_row_set(), dice_filter(), ONE_OF("true", "false"),
-                            roll(2) * roll(5)));
-        }
+        check_table();
     }
     trouble_end();
     check_read("{" BY_TABLE "}");
+    for (size_t i = 0; i < world.cell->server_count; i++)
+        if (ch_sim_running(world.cell->servers[i].node)) /* its counters become probes */
+            ch_sim_crash(world.cell->servers[i].node);
+    rest(CH_MS);
     swarm_keep_probes(world.cell->sim);
 }
 
@@ -431,8 +519,10 @@ static void run(uint64_t number)
                             number % 2 ? "--index-cache-bytes=1" : "--index-cache-bytes=1MiB",
                             "--log-segment-bytes=16KiB", NULL };
     seed = number;
-    world.cell = cell_new(seed, 2 + (seed % 7 < 3), 1, flags);
-    if (seed % 5 < 3) /* servers pass reads on in another way, and files record their contents */
+    cell_draws_thresholds = ON_BLOCKSTORE;
+    world.cell = cell_new(seed, 2 + (seed % 7 < 3), 1, ON_BLOCKSTORE ? NULL : flags);
+    /* At this level servers pass reads on in another way, and files record their contents. */
+    if (seed % 5 < 3 + ON_BLOCKSTORE)
         world.cell->level = "6";
     world.env = ch_sim_tester_env(world.cell->sim);
     alarm(PATIENCE_S); /* for a fiber that never waits */
@@ -472,10 +562,13 @@ Test(tablet_model, seeds)
     uint64_t count = seeds_count(SEEDS);
     cr_assert_eq(swarm_run(seeds_first(1), count, run), 0);
     cr_assert(excused_judge());
-    for (size_t i = 0; count >= SEEDS && i < sizeof(probes) / sizeof(probes[0]); i++)
-        cr_expect(swarm_reached(probes[i]), "no seed had this: %s", probes[i]);
+    if (ON_BLOCKSTORE && count >= SEEDS * CI_PERCENT / 100)
+        cr_expect_eq(shortcuts_missed(), 0);
+    else if (count >= SEEDS)
+        cr_expect_eq(swarm_missed(probes, sizeof(probes) / sizeof(probes[0])), 0);
 }
 
+#if !ON_BLOCKSTORE
 /* A request that is changed on its way stands for a cell that gets it wrong. */
 Test(tablet_model, lies_are_found)
 {
@@ -483,6 +576,7 @@ Test(tablet_model, lies_are_found)
                                            { "'sum'", "'max'" },
                                            { "'union'", "'intersection'" },
                                            { "'reversed':true", "'reversed':false" },
+                                           { " DESC", " ASC" },
                                            { "'rowKeyPrefix':<", "'rowKeyPrefix':<x" } };
     for (size_t i = 0; i < sizeof(lies) / sizeof(lies[0]); i++) {
         lie = lies[i];
@@ -490,3 +584,4 @@ Test(tablet_model, lies_are_found)
             cr_assert_lt(number, 30, "%s passes for %s", lie[1], lie[0]);
     }
 }
+#endif

@@ -203,7 +203,7 @@ static CH_WAITS void check_filter(void)
         TEXT("{%s,'reversed':%s,'filter':%s}", dice_target(), ONE_OF("true", "false"), filter);
     const Google__Bigtable__V2__ReadRowsRequest *request =
         ask_parse("ReadRows", text, &model->arena);
-    const char *expected = model_read(model, request);
+    const char *expected = model_read(model, request, NULL, &model->arena);
     for (int hints = 0; hints < 2; hints++) {
         const char *got = read_table(request, hints);
         if (strcmp(got, expected) != 0)

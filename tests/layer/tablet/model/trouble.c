@@ -1,5 +1,6 @@
 /* trouble.c: what happens to the cell beside its clients, and must change no answer: see
  * world.h. */
+#include "cell_store.h"
 #include "chassis/metrics.h"
 #include "world.h"
 
@@ -71,6 +72,23 @@ static void reshape(void *arg)
                                TEXT("{'table':'" CELL_TABLE "',%s}", what), &world.model.arena);
     if (answer.code == BASE_OK)
         reached(method);
+}
+
+static bool store_is_troubled;
+
+static void disturb_store(void *arg)
+{
+    CH_FIBER_ENTRY();
+    cell_store_trouble(world.cell);
+    store_is_troubled = false;
+}
+
+void trouble_store(void)
+{
+    if (store_is_troubled)
+        return;
+    store_is_troubled = true;
+    base_status_drop(ch_gate_spawn(&world.troubles, "store", disturb_store, NULL));
 }
 
 void trouble_crash(void)

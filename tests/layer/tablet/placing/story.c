@@ -110,12 +110,6 @@ size_t row_count(ch_time patience)
     return count;
 }
 
-void slow_appends(const char *prefix, ch_time by)
-{
-    blk_double_faults(
-        &(struct blk_double_faults){ 100 * CH_US, 400 * CH_US, .slow = prefix, .slow_by = by });
-}
-
 void *request_of(const struct ch_method *method, const char *text)
 {
     char *json = base_arena_strdup(&arena, text);

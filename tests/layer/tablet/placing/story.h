@@ -31,8 +31,13 @@ void write_rows(int from, int to) CH_WAITS;
 void write_batch(int from, int to, int stride) CH_WAITS; /* by one MutateRows */
 void check_rows(void) CH_WAITS;
 size_t row_count(ch_time patience) CH_WAITS;
-/* Appends to the files below `prefix` take so much longer. */
-void slow_appends(const char *prefix, ch_time by);
+/* Appends to the files below `prefix` take so much longer. It is inline, so that a story on the
+ * real blockstore links without the double. */
+static inline void slow_appends(const char *prefix, ch_time by)
+{
+    blk_double_faults(
+        &(struct blk_double_faults){ 100 * CH_US, 400 * CH_US, .slow = prefix, .slow_by = by });
+}
 /* A request, from JSON with ' for ". */
 void *request_of(const struct ch_method *method, const char *json);
 /* Sends such a request to a server, once. It must succeed. Returns the reply. */
