@@ -26,6 +26,7 @@ enum {
     BEHIND_S = 10,
     IDLE_S = 3 * TAB_SETTLED_S, /* between two commits the state's tablet must count as idle */
     EXPIRED_US = 1,
+    SKEW_S = 10, /* another server's clock may be so far ahead of this one's */
 };
 
 struct round {
@@ -185,8 +186,10 @@ static CH_WAITS struct base_status follow_changes(struct round *round, bool *los
         }
         if (reply->n_rows)
             m->changed_us = MAX(m->changed_us, reply->until_us);
+        /* That time is by the tablet's clock, which must not make a backlog look like no lag. */
         if (reply->more)
-            round->fresh_us = MIN(round->fresh_us, reply->until_us);
+            round->fresh_us =
+                MIN(round->fresh_us, MAX(m->fresh_us, reply->until_us - SKEW_S * TAB_SECOND_US));
         round->behind |= reply->more;
         add_range(&round->reached, ch_bytes_of(reply->end), reply->until_us);
         start = round->reached.ranges[round->reached.count - 1].end;
@@ -349,8 +352,8 @@ static CH_WAITS struct base_status load(struct round *round)
         BASE_TRY(tab_mview_open(state->view->meta->materialized, &m->query));
     BASE_TRY(tab_state_load(state));
     m->announced |= state->view->meta->materialized->filled_us != 0;
-    if (!m->position.count && state->progress.fresh_us)
-        m->fresh_us = state->progress.fresh_us;
+    if (!m->position.count && state->progress.fresh_us) /* by the clock of its last server */
+        m->fresh_us = state->progress.fresh_us - SKEW_S * TAB_SECOND_US;
     m->has_stale = m->query.grouped;
     if (m->postponed)
         ch_sim_probe(round->env, "view catches up");

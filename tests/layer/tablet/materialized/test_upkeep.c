@@ -417,3 +417,27 @@ Test(materialized, a_late_write_is_refused_after_a_crash_a_split_a_move_and_a_me
 {
     run_with_views(fencing, 1, NULL);
 }
+
+/* With such long keys, the changes take several rounds. */
+static CH_WAITS void skewed_backlog(void)
+{
+    enum { WRITTEN = 150, SKEW_US = 6 * TAB_SECOND_US };
+    create_view("counts", COUNTS);
+    size_t keeper = (size_t)server_of(tablets_of(state_table_of("counts"))->tablets[0]);
+    size_t other = (keeper + 1) % SERVERS;
+    struct base_buf entries = { 0 };
+    if ((size_t)server_of(tablets_of(CELL_TABLE)->tablets[0]) != other)
+        OK(move_to(0, (int)other));
+    ch_sim_clock_jump(cell->servers[other].node, SKEW_US);
+    OK(ch_fault_set(cell->servers[keeper].env, "view_write", "delay:300"));
+    for (int row = 0; row < WRITTEN; row++)
+        base_buf_printf(&entries, "{'rowKey':<%04000d>,'mutations':[%s]},", row,
+                        set_cell("f:x", 0, "a"));
+    CALL("MutateRows", "{'tableName':'" CELL_TABLE "','entries':[%s]}", ask_text(&entries, &arena));
+    shows("counts", TEXT("a %d ", WRITTEN));
+}
+
+Test(materialized, the_lag_covers_a_backlog_from_a_server_whose_clock_is_ahead)
+{
+    run_with_views(skewed_backlog, 1, NULL);
+}
