@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PROBES_MAX = 300, NAME_LEN = 56, JOBS_MAX = 16, FAILED_MAX = 1000 };
+enum { PROBES_MAX = 500, NAME_LEN = 56, JOBS_MAX = 16, FAILED_MAX = 1000 };
 
 struct probe {
     char name[NAME_LEN];

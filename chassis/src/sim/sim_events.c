@@ -34,14 +34,21 @@ static struct ch__probe *probe_of(const struct ch_sim *sim, const char *name)
     return NULL;
 }
 
+/* A few probes of hundreds get most hits, so each hit moves its probe to the front of the list. */
 static void probe_add(struct ch_sim *sim, const char *name, uint64_t count)
 {
-    struct ch__probe *probe = probe_of(sim, name);
-    if (!probe) {
+    struct ch__probe **link = &sim->probes;
+    while (*link && strcmp((*link)->name, name) != 0)
+        link = &(*link)->next;
+    struct ch__probe *probe = *link;
+    if (probe) {
+        *link = probe->next;
+    } else {
         probe = base_calloc(1, sizeof(*probe));
-        *probe = (struct ch__probe){ .next = sim->probes, .name = name };
-        sim->probes = probe;
+        probe->name = name;
     }
+    probe->next = sim->probes;
+    sim->probes = probe;
     probe->count += count;
 }
 

@@ -206,8 +206,8 @@ static CH_WAITS struct base_status wait_for(struct qry_request *request, const s
 }
 
 /* The backfill is not ready in the read's snapshot, whose definitions these are. The database may
- * have all rows nevertheless, if 1.4.0 began it. That is verified for a read that cannot move, and for an empty database,
- * which a backfill would create. */
+ * have all rows nevertheless, if 1.4.0 began it. That is verified for a read that cannot move, and
+ * for an empty database, which a backfill would create. */
 static CH_WAITS struct base_status catch_up(struct qry_request *request, struct qry_read *read,
                                             struct qry_definitions *definitions,
                                             const struct backfill *b)

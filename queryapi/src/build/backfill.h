@@ -15,7 +15,8 @@
  *    every fill. And it ends by deleting the stale rows.
  * 4. A backfill pauses while a composite index is built.
  * 5. Only a commit that has the absence of all entities and index rows in its read set stores the
- *    backfills as ready without running them. A fill replaces both states with those of its source. */
+ *    backfills as ready without running them. A fill replaces both states with those of its
+ *    source. */
 #ifndef QUERYAPI_BACKFILL_H
 #define QUERYAPI_BACKFILL_H
 

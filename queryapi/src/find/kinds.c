@@ -87,7 +87,8 @@ static CH_WAITS struct base_status read_page(struct listing *l, struct base_byte
 }
 
 /* The first row at or after `from`, if it has the prefix. It lasts until the next call, whose
- * `from` must not want an earlier row. *found false with l->page.more: l->look_pages are used up. */
+ * `from` must not want an earlier row. *found false with l->page.more: l->look_pages are used
+ * up. */
 static CH_WAITS struct base_status seek(struct listing *l, struct base_bytes from,
                                         struct base_bytes prefix, struct base_bytes *key,
                                         bool *found)

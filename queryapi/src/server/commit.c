@@ -18,7 +18,8 @@
  * 6. A small commit outside a transaction first guesses what it would read (guesses.h). That try
  *    counts only if the txlayer takes its writes. No other answer comes from a guess.
  * 7. The first commit of a database also stores that it needs no backfill (build/backfill.h). That
- *    changes the definitions' version, and open transactions advance as they do past a new index. */
+ *    changes the definitions' version, and open transactions advance as they do past a new
+ *    index. */
 #include "attempts.h"
 #include "base/codec.h"
 #include "chassis/metrics.h"

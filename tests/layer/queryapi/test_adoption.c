@@ -316,7 +316,8 @@ static CH_WAITS qry_operation *clone_half(struct bed *t)
     return o;
 }
 
-/* It has two rows for each entity, the settings with their version, and the state of the backfill of users. */
+/* It has two rows for each entity, the settings with their version, and the state of the backfill
+ * of users. */
 static CH_WAITS void clone_check(struct bed *t, const qry_operation *o)
 {
     ends_with(t, o, "\"tags\":{\"k\":\"v\"}");

@@ -89,7 +89,8 @@ BED_TEST(the_last_wanted_result_does_not_cost_a_request_for_each_rejected_row)
     cr_assert_lt(page.requests, 30, "%d", (int)page.requests);
 }
 
-/* Each page of the txlayer takes so long that a batch ends after three, with ranks still pending. */
+/* Each page of the txlayer takes so long that a batch ends after three, with ranks still
+ * pending. */
 BED_TEST(a_batch_that_is_cut_by_time_neither_loses_nor_repeats_a_result)
 {
     enum { FEW = 40 };

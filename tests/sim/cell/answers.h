@@ -9,8 +9,8 @@
 
 /* ---- answers_writers.c ---- */
 
-/* Stores the model's entities, and starts the writers. With `crashes`, they can also settle a commit
- * whose answer was lost. */
+/* Stores the model's entities, and starts the writers. With `crashes`, they can also settle a
+ * commit whose answer was lost. */
 void writers_start(struct ds_api *api, bool crashes) CH_WAITS;
 void writers_stop(void) CH_WAITS;
 /* After a call with true, no commit is in flight or begins until a call with false. */

@@ -193,7 +193,8 @@ static CH_WAITS void check_query(struct reader *reader)
     delete_some_indexes(w);
 }
 
-/* These readers make single requests, all at the same moments, so that their reads share messages. */
+/* These readers make single requests, all at the same moments, so that their reads share
+ * messages. */
 static void side_reader_main(void *arg)
 {
     CH_FIBER_ENTRY();
