@@ -269,13 +269,7 @@ void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row)
 {
     base_buf_clear(&reader->scratch);
     tab_key_put_row(&reader->scratch, row);
-    struct base_bytes key = base_buf_bytes(&reader->scratch);
-    if (reader->in_row && base_bytes_cmp(key, base_buf_bytes(&reader->row)) > 0) {
-        reader->shortcuts |= TAB_SOUGHT_NEAR_ROW;
-        tab_merge_advance(reader->merge, key);
-    } else {
-        tab_merge_seek(reader->merge, key);
-    }
+    tab_merge_seek(reader->merge, base_buf_bytes(&reader->scratch));
     reader->in_row = false;
 }
 

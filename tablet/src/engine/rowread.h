@@ -106,8 +106,7 @@ void tab_row_reader_init(struct tab_row_reader *reader, struct tab_merge *merge,
                          const struct tab_schema *schema, const struct tab_range_delete *ranges,
                          size_t range_count, uint64_t snapshot, int64_t now_us);
 void tab_row_reader_destroy(struct tab_row_reader *reader);
-/* Moves to just before the first row at or after `row` (not encoded). That is cheapest for a row
- * shortly after the current one. */
+/* Moves to just before the first row at or after `row` (not encoded). */
 void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row) CH_WAITS;
 /* Moves to the next row that has entries, though perhaps no live cell. False: the end, or a
  * failure. *row is its key, not encoded, valid until the next row. */

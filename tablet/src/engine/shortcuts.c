@@ -6,7 +6,6 @@
 void tab_shortcuts_probe(struct ch_env *env, uint32_t taken)
 {
     static const char *const by_bit[] = {
-        "tablet seek from a near row",
         "tablet seek past the rest of a row",
         "tablet seek past a dropped range",
         "tablet seek before a dropped range",
