@@ -78,9 +78,11 @@ static void scan_reply_put(struct base_buf *out)
     reply.n_mapped = fuzz_below(page.count + 1);
     if (fuzz_below(3) == 0) {
         struct base_buf run = { 0 };
-        for (; reply.count < page.count; reply.count++)
-            base_run_put(&run, &(struct base_run_row){ reply.count, some_bytes(1), some_bytes(0),
-                                                       (int64_t)fuzz_next() });
+        for (; reply.count < page.count; reply.count++) {
+            const uint8_t rest[] = { 'z', 'a' }; /* so the keys ascend */
+            base_run_put(&run, &(struct base_run_row){ reply.count, base_bytes(rest, sizeof(rest)),
+                                                       some_bytes(0), (int64_t)fuzz_next() });
+        }
         reply.run = ch_data_of(base_buf_keep(&arena, &run));
     }
     txn__page_to_reply(&page, reply.run.len || fuzz_below(4), &reply);

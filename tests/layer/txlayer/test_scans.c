@@ -1,6 +1,7 @@
 /* test_scans.c: cached pages, counts, and the rows that come along with a scan. */
 #include <stdio.h>
 
+#include "base/run.h"
 #include "client/page.h"
 #include "groups.h"
 
@@ -369,4 +370,80 @@ Test(scans, a_page_is_the_same_packed_and_as_older_versions_have_it)
                          BASE_INTERNAL);
     }
     base_arena_free(&arena);
+}
+
+/* A scan of the keys from "b" to before "f", with a limit of three. Each row's key is one letter. */
+struct answer {
+    bool descending;
+    const char *keys;
+    const char *next; /* NULL: the page has no `more` */
+    bool is_right;
+};
+enum form { AS_MESSAGES, PACKED, AS_RUN, FORMS };
+
+static enum base_code take_answer(const struct answer *answer, enum form form)
+{
+    Strata__Txlayer__V1__ScanRequest request = STRATA__TXLAYER__V1__SCAN_REQUEST__INIT;
+    Strata__Txlayer__V1__ScanReply reply = STRATA__TXLAYER__V1__SCAN_REPLY__INIT;
+    struct base_arena arena = { 0 };
+    struct base_buf run = { 0 };
+    struct txn__page_row rows[4];
+    const struct txn__page sent = { .arena = &arena, .rows = rows, .count = strlen(answer->keys) };
+    struct txn_page page;
+    request.start = ch_data_str("b");
+    request.end = ch_data_str("f");
+    request.limit = 3;
+    request.descending = answer->descending;
+    for (size_t i = 0; i < sent.count; i++) {
+        rows[i] = (struct txn__page_row){ .key = base_bytes(answer->keys + i, 1) };
+        if (form == AS_RUN)
+            base_run_put(&run, &(struct base_run_row){ .rest = rows[i].key });
+    }
+    reply.run = ch_data_of(base_buf_keep(&arena, &run));
+    reply.count = form == AS_RUN ? sent.count : 0;
+    reply.more = answer->next != NULL;
+    reply.next = ch_data_str(answer->next ? answer->next : "");
+    txn__page_to_reply(&sent, form != AS_MESSAGES, &reply);
+    enum base_code code = base_status_drop(txn__page_of_scan(&request, &reply, &arena, &page));
+    base_arena_free(&arena);
+    return code;
+}
+
+/* Joins and cursors would give wrong answers from such a page, so the client refuses it. */
+Test(scans, a_page_that_breaks_the_contract_is_an_error)
+{
+    static const struct answer answers[] = {
+        { false, "bce", NULL, true },
+        { false, "bc", "d", true },
+        { false, "", "f", true },
+        { true, "ecb", NULL, true },
+        { true, "ed", "d", true },
+        { true, "", "b", true },
+        { false, "bcde", NULL },
+        { false, "cb", NULL },
+        { false, "cc", NULL },
+        { false, "ab", NULL },
+        { false, "ef", NULL },
+        { false, "bc", "c" },
+        { false, "", "b" },
+        { false, "", "a" },
+        { false, "", "g" },
+        { false, "", "" },
+        { true, "cd", NULL },
+        { true, "fe", NULL },
+        { true, "ba", NULL },
+        { true, "ec", "d" },
+        { true, "", "f" },
+        { true, "", "a" },
+        { true, "", "g" },
+        { true, "", "" },
+    };
+    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++)
+        for (enum form form = 0; form < FORMS; form++) {
+            const struct answer *answer = &answers[i];
+            bool run_descends = form == AS_RUN && answer->descending && strlen(answer->keys) > 1;
+            cr_assert_eq(take_answer(answer, form),
+                         answer->is_right && !run_descends ? BASE_OK : BASE_INTERNAL,
+                         "answer %zu in form %d", i, form);
+        }
 }

@@ -78,6 +78,15 @@ static void take_rows(const Strata__Txlayer__V1__ScanReply *reply, struct txn_pa
     }
 }
 
+/* Whether a key comes after the last one. Both are given without the bytes that they share. Nearly
+ * always their first bytes decide, so the check of a run's order costs almost nothing. */
+static bool ascends(struct base_bytes last, struct base_bytes key)
+{
+    if (last.len && key.len && last.data[0] != key.data[0])
+        return last.data[0] < key.data[0];
+    return base_bytes_cmp(last, key) < 0;
+}
+
 static bool unpack_run(struct base_bytes run, struct base_arena *arena, struct txn_page *page)
 {
     uint8_t *key = base_arena_alloc(arena, 1);
@@ -86,7 +95,8 @@ static bool unpack_run(struct base_bytes run, struct base_arena *arena, struct t
         const uint8_t *last = key;
         struct base_run_row row;
         if (!base_run_take(&run, &row) || row.shared > len ||
-            row.shared + row.rest.len > TXN_KEY_MAX)
+            row.shared + row.rest.len > TXN_KEY_MAX ||
+            !ascends(base_bytes(last + row.shared, len - row.shared), row.rest))
             return false;
         key += len;
         len = row.shared + row.rest.len;
@@ -152,4 +162,42 @@ struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *repl
              !unpack_mapped(ch_bytes_of(reply->packed_mapped), page))
         return base_status_make(BASE_INTERNAL, "the txserver's page is malformed");
     return BASE_STATUS_OK;
+}
+
+/* Returns what is wrong with a page, or NULL. */
+static const char *flaw_of(const Strata__Txlayer__V1__ScanRequest *request, bool is_run,
+                           const struct txn_page *page)
+{
+    bool down = request->descending;
+    struct base_bytes start = ch_bytes_of(request->start), end = ch_bytes_of(request->end);
+    if (request->limit && page->count > request->limit)
+        return "has more rows than its limit";
+    if (page->more) {
+        if (!page->next.len || base_bytes_eq(page->next, down ? end : start))
+            return "makes no progress";
+        if (base_bytes_cmp(page->next, start) < 0 ||
+            (end.len && base_bytes_cmp(page->next, end) > 0))
+            return "ends outside its range";
+        *(down ? &start : &end) = page->next;
+    }
+    if (request->count_only || !page->count)
+        return NULL;
+    /* unpack_run has seen that a run ascends. */
+    for (size_t i = 1; (!is_run || down) && i < page->count; i++)
+        if (!txn__comes_before(page->rows[i - 1].key, page->rows[i].key, down))
+            return "is out of order";
+    struct base_bytes least = page->rows[down ? page->count - 1 : 0].key;
+    struct base_bytes greatest = page->rows[down ? 0 : page->count - 1].key;
+    if (base_bytes_cmp(least, start) < 0 || (end.len && base_bytes_cmp(greatest, end) >= 0))
+        return "has a row outside its range";
+    return NULL;
+}
+
+struct base_status txn__page_of_scan(const Strata__Txlayer__V1__ScanRequest *request,
+                                     const Strata__Txlayer__V1__ScanReply *reply,
+                                     struct base_arena *arena, struct txn_page *page)
+{
+    BASE_TRY(txn__page_of_reply(reply, request->count_only, arena, page));
+    const char *flaw = flaw_of(request, !reply->n_rows && reply->run.len, page);
+    return flaw ? base_status_make(BASE_INTERNAL, "the txserver's page %s", flaw) : BASE_STATUS_OK;
 }

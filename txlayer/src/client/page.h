@@ -16,5 +16,12 @@ void txn__page_to_reply(const struct txn__page *page, bool packed,
 struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *reply, bool count_only,
                                       struct base_arena *arena,
                                       struct txn_page *page) BASE_MUST_CHECK;
+/* The same, but INTERNAL also if the page breaks what txlayer.h promises for the request. Joins,
+ * counts and cursors rely on that, and would give wrong answers without an error. The page comes
+ * from another process, so a flaw fails the call and does not end this one. */
+struct base_status txn__page_of_scan(const Strata__Txlayer__V1__ScanRequest *request,
+                                     const Strata__Txlayer__V1__ScanReply *reply,
+                                     struct base_arena *arena,
+                                     struct txn_page *page) BASE_MUST_CHECK;
 
 #endif

@@ -316,7 +316,7 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
         reply = txn__tries_combine(&tries, TXN__SCANS, call);
     } while (txn__tries_moved(&tries));
     if (reply)
-        tries.status = txn__page_of_reply(reply, scan->count_only, arena, page);
+        tries.status = txn__page_of_scan(request, reply, arena, page);
     if (reply && generation)
         *generation =
             reply->generation ? txn__value_of(reply->generation) : (struct txn_value){ 0 };
