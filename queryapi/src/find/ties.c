@@ -171,6 +171,18 @@ struct txn_scan qry_ties_stored(const struct qry_ties *ties, const struct txn_sc
     return stored;
 }
 
+/* Whether a stored page would leave the scan where it is. Many stored bounds have one translation,
+ * so an empty page may make progress only in the stored form. The caller would ask for it again. */
+static bool is_stuck(const struct qry_ties *ties, const struct txn_scan *scan,
+                     struct base_bytes group, const struct txn_page *page, struct base_arena *arena)
+{
+    if (page->count > 0 || !page->more || !is_inside(page->next, group))
+        return false;
+    struct base_bytes next = translate_bound(page->next, group, !ties->plan->path_flipped, arena);
+    return scan->descending ? base_bytes_cmp(next, scan->end) >= 0
+                            : base_bytes_cmp(next, scan->start) <= 0;
+}
+
 /* Reads the scan's part of one group, backwards. */
 static CH_WAITS struct base_status read_in_group(struct qry_ties *ties, const struct txn_scan *scan,
                                                  struct base_bytes group, struct base_arena *arena,
@@ -180,8 +192,13 @@ static CH_WAITS struct base_status read_in_group(struct qry_ties *ties, const st
     struct base_bytes behind = qry_prefix_end(arena, group);
     struct txn_scan stored = qry_ties_stored(ties, scan, group, arena);
     *page = (struct txn_page){ .common.unread = true };
-    if (base_bytes_cmp(stored.start, stored.end) < 0)
+    while (base_bytes_cmp(stored.start, stored.end) < 0) {
         BASE_TRY(qry_read_scan(ties->request, ties->read, &stored, arena, page));
+        if (!is_stuck(ties, scan, group, page, arena))
+            break;
+        txn_scan_advance(&stored, page);
+        page->more = false;
+    }
     for (size_t i = 0; i < page->count; i++)
         BASE_TRY(translate_row(ties, &page->rows[i], group, arena));
     ch_sim_probe(ties->request->server->env, "queryapi ties read backwards");
