@@ -182,8 +182,14 @@ static CH_WAITS struct base_status expire_some(struct qry_expiry *x, struct txn_
     memcpy(keys, wanted, *count * sizeof(*keys));
     BASE_TRY(txn_get_some(request.server->txn, request.database, 0, keys, *count + 1, READ_BYTES,
                           request.deadline, arena, values, &at));
-    x->stale |=
-        !values[*count].unread && qry_version_of(&values[*count]) != x->definitions->version;
+    /* Any key may be left unread. Without the version, entities could expire by a policy that is
+     * gone. Without an entity, the batch would make no progress. */
+    const size_t needed[] = { *count, 0 };
+    for (size_t i = 0; i < 2; i++)
+        if (values[needed[i]].unread)
+            BASE_TRY(txn_get(request.server->txn, request.database, at, &keys[needed[i]], 1,
+                             request.deadline, arena, &values[needed[i]], &at));
+    x->stale |= qry_version_of(&values[*count]) != x->definitions->version;
     for (size_t i = 0; i < *count && !x->stale; i++) {
         struct qry_stored stored;
         qry_mutation *deletion;
