@@ -261,6 +261,10 @@ static CH_WAITS struct base_status scan_rows(struct txn_client *client, const ch
     } while (known.generation.id != used);
     for (size_t i = 0; used && page->rows && i < page->count; i++)
         page->rows[i].key = without_prefix(page->rows[i].key);
+    /* A `next` outside the generation is the end of a range without an end, so no row is left. */
+    if (used && page->more)
+        page->more =
+            base_bytes_starts_with(page->next, base_bytes(stored.start.data, TXN__PREFIX_BYTES));
     if (used && page->more)
         page->next = without_prefix(page->next);
     return BASE_STATUS_OK;
