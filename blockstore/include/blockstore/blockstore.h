@@ -72,7 +72,9 @@ struct base_status blk_writer_seal(struct blk_writer *writer,
 void blk_writer_close(struct blk_writer *writer) CH_WAITS;
 
 /* ---- reading ---- */
-/* Follows a file that is being written: reads see every append acknowledged before they began. */
+/* Follows a file that is being written: reads see every append acknowledged before they began. What
+ * they have seen stays. Bytes of a failed append may appear later, when the file is sealed or opened
+ * for append, so only a sealed file has a final end. */
 struct base_status blk_open_read(struct blk_client *client, const char *path, ch_time deadline,
                                  struct blk_reader **reader) CH_WAITS BASE_MUST_CHECK;
 /* Reads up to `len` bytes at `offset`; *got < len only at the durable end. Every byte is checked
@@ -115,7 +117,10 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
 #define BLK_KEPT_PATH "/kept"
 #define BLK_UNNAMED "/unnamed/"
 
-/* ---- names ---- */
+/* ---- names ----
+ * A call that fails with UNAVAILABLE or DEADLINE_EXCEEDED may have happened. A caller that repeats
+ * it may then meet its own effect: NOT_FOUND for a delete, and ALREADY_EXISTS for a link or an
+ * exclusive create. */
 struct blk_stat {
     char *path;
     uint64_t length; /* of a file being written: its sealed blocks only */
@@ -129,7 +134,7 @@ struct base_status blk_stat(struct blk_client *client, const char *path, ch_time
                             struct base_arena *arena,
                             struct blk_stat *stat) CH_WAITS BASE_MUST_CHECK;
 /* Lists at most `limit` files whose path starts with `prefix`, sorted, from the first one after the
- * path `after` ("": from the first). */
+ * path `after` ("": from the first). Fewer than `limit` mean that no more follow. */
 struct base_status blk_list(struct blk_client *client, const char *prefix, const char *after,
                             size_t limit, ch_time deadline, struct base_arena *arena,
                             struct blk_stat **stats, size_t *count) CH_WAITS BASE_MUST_CHECK;

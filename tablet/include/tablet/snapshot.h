@@ -1,7 +1,12 @@
 /* tablet/snapshot.h: reads of the newest cell of each column before a timestamp, as a layer with
  * MVCC makes them. A tabletserver answers with packed pages, many reads in one call (ReadPages of
  * tablet.proto). Whatever that call does not serve is read by ReadRows, so the results are the same
- * on any Bigtable service. Each row is atomic, and rows are as fresh as with ReadRows. */
+ * on any Bigtable service. Each row is atomic, and rows are as fresh as with ReadRows.
+ *
+ * tab_snapshot_rows hands out all rows that were asked for, in order, unless it fails. A count or a
+ * run covers only a first part of its range, which may end anywhere and may have no rows. Its
+ * `next` lies behind the range's start and before its end. That may be the key of any row, or a
+ * tablet's bound between two rows, and no row need follow it. */
 #ifndef TABLET_SNAPSHOT_H
 #define TABLET_SNAPSHOT_H
 
@@ -53,7 +58,8 @@ struct tab_run {
 };
 /* Returns the rows that tab_snapshot_count would count, in `arena`. The part ends before a row that
  * has several such cells, or one with a qualifier. read->bytes limits the whole keys and the
- * values. False: the server has made no progress or has no runs, so read with tab_snapshot_rows. */
+ * values, but for the last row. A key may repeat bytes that it could have shared with the one
+ * before. Any call may return false, and the caller then reads with tab_snapshot_rows. */
 bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read *read,
                       const struct tab_run_read *wanted, ch_time deadline, struct base_arena *arena,
                       struct tab_run *run) CH_WAITS BASE_MUST_CHECK;

@@ -52,8 +52,10 @@ struct txn_key {
 struct txn_value {
     bool found;
     struct base_bytes value; /* in the read's arena */
-    uint64_t timestamp;      /* of the commit that wrote it; not found: of the delete, when known */
-    bool unread;             /* txn_get_some did not read this key */
+    /* That of the commit that wrote the row, or deleted it. It is 0 for a row that never was, and
+     * may be 0 for a delete before the earliest timestamp that can be read. */
+    uint64_t timestamp;
+    bool unread; /* The key was not read, so the other fields say nothing. */
 };
 /* Reads values[i] for keys[i] at `timestamp` (0: a strong read now); *read_at is the timestamp
  * used. One round trip reads all keys unless their values are large. More than TXN_GET_MAX bytes of
@@ -63,8 +65,9 @@ struct base_status txn_get(struct txn_client *client, const char *database, uint
                            struct base_arena *arena, struct txn_value *values,
                            uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
 
-/* Like txn_get, but always in one round trip. It stops at about `bytes_max` bytes of values, after
- * at least one. Any of the keys may be the ones left `unread`. */
+/* Like txn_get, but always in one round trip. It reads at least one key, and stops at about
+ * `bytes_max` bytes of values. It may stop far earlier, because other calls share its message. Any
+ * of the keys may be the ones left `unread`, even the first or one with a tiny value. */
 struct base_status txn_get_some(struct txn_client *client, const char *database, uint64_t timestamp,
                                 const struct txn_key *keys, size_t count, size_t bytes_max,
                                 ch_time deadline, struct base_arena *arena,
@@ -83,8 +86,21 @@ struct txn_mapping {
 };
 
 /* Reads rows with start <= key < end at a timestamp (0: a strong read now). An empty end means no
- * end. Ranges cross groups. A page ends at `limit` rows, at about 1 MiB, or after enough work. It
- * can be empty, because a scan has to pass over what was deleted lately. */
+ * end. Ranges cross groups.
+ *
+ * A page has exactly the live rows from the beginning of the range to its `next`, or to the end of
+ * the range without `more`. They are in order, and never more than `limit`. The same scan may be
+ * cut elsewhere each time, so a caller must expect all of the following.
+ * - A page may be short or empty and still have `more`. It ends at about 1 MiB, after enough work
+ *   on deleted rows, or where a tablet ends.
+ * - A page with `more` may turn out to be the last. Only a page without it proves the end.
+ * - `next` is a bound, and says nothing about rows. It may be the key of a live or a deleted row,
+ *   the far end of the range, or any bytes between two keys, which need not parse as a key.
+ *
+ * A caller may rely on two things about `next`. It is never empty, and lies beyond the beginning of
+ * the range, so every page makes progress. And a page of `limit` rows ends right behind its last
+ * row, unless the scan is `bulk` or `count_only`. So a transaction conflicts with no more than it
+ * has asked for. */
 struct txn_row {
     struct base_bytes key, value;
     uint64_t timestamp;
@@ -109,12 +125,13 @@ struct txn_scan {
 struct txn_page {
     struct txn_row *rows; /* in the scan's order; in its arena, like `next` */
     size_t count;
-    bool more;              /* rows may remain */
-    struct base_bytes next; /* with `more`: where the rest of the range begins; descending: where it
-                               ends. Every page makes progress. */
+    bool more; /* rows may remain */
+    /* With `more`, the rest of the range begins here, or ends here if the scan descends. */
+    struct base_bytes next;
     uint64_t read_at;
     struct txn_value common;
-    /* For i < mapped_count, rows[i] maps to the row with this key and this value. */
+    /* For i < mapped_count, rows[i] maps to the row with this key and this value. The count is
+     * anything from 0 to `count`, and any of the values may be `unread`. */
     struct base_bytes *mapped_keys;
     struct txn_value *mapped;
     size_t mapped_count;
@@ -226,7 +243,8 @@ struct txn_commit {
     bool yields;
 };
 /* *timestamp is the commit's. ABORTED: something read has changed, or was read more than
- * TXN_DURATION_S ago. Nothing was written, and the text names the key or range. RESOURCE_EXHAUSTED:
+ * TXN_DURATION_S ago. Nothing was written, and the text names the key or range. ABORTED does not
+ * prove a change, because a new or busy leader knows past writes only roughly. RESOURCE_EXHAUSTED:
  * nothing was done; come back later. INVALID_ARGUMENT: over a limit. Until the deadline the call
  * retries by itself, which the id makes safe. DEADLINE_EXCEEDED and UNAVAILABLE then mean that the
  * outcome is unknown. */
