@@ -59,6 +59,7 @@ void bed_run(void (*run)(struct bed *t))
     names_double_node(t->names, t->sim, NAMES);
     t->env = ch_sim_tester_env(t->sim);
     double_init(&t->store);
+    t->store.seed = ch_sim_seed(1);
     t->store.clock_us = clock_us;
     t->store.clock_arg = t;
     t->def = qry_service;
@@ -100,4 +101,20 @@ void bed_second(struct bed *t)
     ch_sim_start(t->node2, ch_service_main, &t->args2);
     t->second = ch_client_new(t->env, "10.0.0.2:8086", &options);
     await_listening(t);
+}
+
+struct txn_page bed_rows(struct bed *t, struct txn_client *txn, const char *database,
+                         const char *from, const char *to)
+{
+    struct txn_scan scan = { .start = base_bytes_str(from), .end = base_bytes_str(to) };
+    struct txn_page all = { 0 };
+    for (struct txn_page page = { .more = true }; page.more; txn_scan_advance(&scan, &page)) {
+        OK(txn_scan(txn, database, all.read_at, &scan, CH_NEVER, &t->arena, &page));
+        all.read_at = page.read_at;
+        for (size_t i = 0; i < page.count; i++) {
+            BASE_GROW(&t->arena, all.rows, all.count);
+            all.rows[all.count++] = page.rows[i];
+        }
+    }
+    return all;
 }

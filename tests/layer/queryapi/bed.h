@@ -46,6 +46,9 @@ void bed_run(void (*body)(struct bed *t));
 void bed_restart(struct bed *t) CH_WAITS;
 /* Starts a second queryserver beside the first. */
 void bed_second(struct bed *t) CH_WAITS;
+/* Reads all rows of a range now, in however many pages they come. An empty `to` means no end. */
+struct txn_page bed_rows(struct bed *t, struct txn_client *txn, const char *database,
+                         const char *from, const char *to) CH_WAITS;
 
 enum {
     LOOKUP,

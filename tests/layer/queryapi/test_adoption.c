@@ -199,12 +199,10 @@ BED_TEST(an_import_stores_each_entity_once)
     size_t stored = 0;
     int restarts = 0;
     for (; stored < ALL - 100; restarts++) {
-        struct txn_page page;
         for (ch_time end = ch_in(t->env, 60 * CH_S); !entities(t, "q/"); pass(t, CH_MS))
             cr_assert_lt(ch_now(t->env), end, "%s", state_of(t, o));
         outage(t, 0);
-        OK(txn_scan(txn, d.name, 0, &(struct txn_scan){ BASE_BYTES_LIT("E"), BASE_BYTES_LIT("F") },
-                    d.deadline, &t->arena, &page));
+        struct txn_page page = bed_rows(t, txn, d.name, "E", "F");
         for (size_t i = 0; i < page.count; i++, stored++)
             OK(qry_database_write(
                 d, (struct txn_commit){ 0 },
@@ -326,10 +324,7 @@ static CH_WAITS void clone_check(struct bed *t, const qry_operation *o)
 
 static CH_WAITS struct txn_row first_cloned(struct bed *t, struct txn_client *txn)
 {
-    struct txn_page page;
-    OK(txn_scan(txn, "p/copy", 0, &(struct txn_scan){ BASE_BYTES_LIT("\1") }, CH_NEVER, &t->arena,
-                &page));
-    return page.rows[0];
+    return bed_rows(t, txn, "p/copy", "\1", "").rows[0];
 }
 
 static CH_WAITS void clone_continue(struct bed *t, bool loses_a_row)

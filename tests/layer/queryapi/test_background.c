@@ -115,6 +115,7 @@ static CH_WAITS void build_is_whole(struct bed *t, size_t entries)
 
 BED_TEST(a_build_goes_on_after_timeouts)
 {
+    t->store.plain_answers = true;
     put(t, "", 500, NUMBER);
     put(t, "far", 500, NUMBER);
     t->store.timeout_every = 6;
@@ -126,6 +127,7 @@ BED_TEST(a_build_goes_on_after_timeouts)
 
 BED_TEST(a_build_goes_on_after_restarts)
 {
+    t->store.plain_answers = true;
     put(t, "", 700, NUMBER);
     put(t, "far", 700, NUMBER);
     t->store.scan_us = 11 * 1000000;
@@ -234,6 +236,7 @@ BED_TEST(rounds_keep_their_period_while_timestamps_are_ahead)
 /* The first index takes longer than a round, and has nothing to delete. */
 BED_TEST(the_pass_through_indexes_goes_on_in_the_next_round)
 {
+    t->store.plain_answers = true;
     put(t, "", 1000, NUMBER);
     put(t, "far", 1, LONG_AGO);
     last_round(t, "tp/", 0); /* no walk helps for an hour */

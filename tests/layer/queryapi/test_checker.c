@@ -65,12 +65,7 @@ static CH_WAITS void plant(struct bed *t, struct base_bytes row, const struct ba
 
 static CH_WAITS struct txn_page rows_of(struct bed *t, const char *from, const char *to)
 {
-    struct txn_page page;
-    OK(txn_scan(t->server->txn, "p/", 0,
-                &(struct txn_scan){ base_bytes_str(from), base_bytes_str(to) }, soon(t), &t->arena,
-                &page));
-    cr_assert(!page.more);
-    return page;
+    return bed_rows(t, t->server->txn, "p/", from, to);
 }
 
 static CH_WAITS void has_rows(struct bed *t, struct txn_page wanted)
@@ -114,6 +109,7 @@ static CH_WAITS uint64_t found(struct bed *t, bool repair)
 /* Each row in turn is taken away, and given another value. */
 BED_TEST(every_index_row_is_checked)
 {
+    t->store.plain_answers = true;
     fill(t, 2);
     struct txn_page good = rows_of(t, "C", "Q");
     uint64_t gets = t->store.gets;
@@ -280,6 +276,7 @@ static CH_WAITS void definitions_lose(struct bed *t)
 /* The rows of index 2 are left, so the new indexes get the ids 1 and 3. */
 BED_TEST(a_new_index_inherits_no_rows)
 {
+    t->store.plain_answers = true;
     fill(t, 1);
     definitions_lose(t);
     plant(t, rows_of(t, "C", "D").rows[0].key, NULL);

@@ -128,6 +128,7 @@ BED_TEST(below_level_6_the_entries_are_deleted)
 
 BED_TEST(the_id_of_a_small_index_is_given_again_but_none_that_has_ended)
 {
+    t->store.plain_answers = true;
     populate(t, "6", 3);
     delete_index(t);
     cr_assert_eq(load(t), 1);

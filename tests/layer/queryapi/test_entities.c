@@ -15,6 +15,7 @@ static CH_WAITS qry_lookup_reply *look_up(struct bed *t, const char *name)
  * everything is measured by. */
 BED_TEST(upsert_and_lookup)
 {
+    t->store.plain_answers = true;
     bed_call(t, COMMIT,
              "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':" ENTITY(
                  "zero", "") "}]}"); /* fills the cache */

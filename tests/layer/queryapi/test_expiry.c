@@ -74,6 +74,7 @@ static const char *troubles(struct bed *t)
  * inserts 100 a second. */
 static CH_WAITS void keeps_up(struct bed *t, struct entities e)
 {
+    t->store.plain_answers = true;
     begin(t, "6");
     ((struct qry_config *)t->server->config)->ttl_every = 2 * CH_S;
     expire(t, "p");
@@ -98,6 +99,7 @@ BED_TEST(expiry_keeps_up_without_an_index)
 /* These entities have not waited, although their timestamps are old. */
 BED_TEST(a_small_backlog_goes_in_small_commits_with_rests)
 {
+    t->store.plain_answers = true;
     begin(t, "6");
     expire(t, "p");
     PUT(1000, .expire_in_s = -DAY);
@@ -132,6 +134,7 @@ BED_TEST(a_late_backlog_goes_in_one_page_of_commits_that_pass_loaders)
 /* No haste helps against such short pages. */
 static void slow_down(struct bed *t)
 {
+    t->store.plain_answers = true;
     t->store.looks_max = 5;
     t->store.scan_us = 2000000;
 }
@@ -189,6 +192,30 @@ BED_TEST(a_locked_entity_is_left_to_the_next_pass)
     pass(t, 400);
     cr_assert_eq(left(t, "p/"), 0u);
     cr_assert_str_eq(troubles(t), "");
+}
+
+/* The entities are read together with the definitions' version, which may be left unread. */
+BED_TEST(nothing_expires_by_a_policy_that_was_removed_during_the_scan)
+{
+    begin(t, "6");
+    for (int i = 0; i < 40; i++) {
+        const char *project = base_arena_printf(&t->arena, "p%d", i);
+        const char *database = base_arena_printf(&t->arena, "%s/", project);
+        PUT(10, .expire_in_s = -DAY, .project = project);
+        expire(t, project);
+        t->store.scan_us = 3000000;
+        for (uint64_t rows = t->store.bulk_rows; t->store.bulk_rows == rows;)
+            pass(t, 1);
+        t->store.scan_us = 0;
+        bed_call(t, bed_method(qry_field_update),
+                 "{'field':{'name':'projects/%s/databases/(default)/collectionGroups/A/fields/at'},"
+                 "'updateMask':'ttlConfig'}",
+                 project);
+        pass(t, 1); /* for deletions that were under way already */
+        size_t before = left(t, database);
+        pass(t, 10);
+        cr_assert(before > 0 && left(t, database) == before, "%s had %zu", project, before);
+    }
 }
 
 /* ---- the report ---- */

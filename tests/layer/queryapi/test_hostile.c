@@ -189,6 +189,7 @@ static CH_WAITS void put_large(struct bed *t)
  * build of an index makes do with small pages. */
 BED_TEST(others_hold_all_the_memory)
 {
+    t->store.plain_answers = true;
     const char *nearest =
         "{'query':{'kind':[{'name':'A'}],'findNearest':{'vectorProperty':{'name':'v'},"
         "'queryVector':{'arrayValue':{'values':[{'doubleValue':0}]}},"
@@ -252,6 +253,7 @@ BED_TEST(a_commit_waits_for_memory)
 /* A commit of a few bytes can read 64 MiB before it knows. Only a few do so at once. */
 BED_TEST(large_reads_take_turns)
 {
+    t->store.plain_answers = true;
     put_large(t);
     const char *deletes =
         TEXT(AT_ONCE, "{'delete':" KEY "},{'delete':{'path':[{'kind':'A','id':'2'}]}},"

@@ -315,6 +315,7 @@ BED_TEST(late_build_of_a_replaced_index)
 /* Nor must a late removal take the other index's entries. */
 BED_TEST(late_removal_of_a_replaced_index)
 {
+    t->store.plain_answers = true;
     for (int i = 1; i <= 100; i++)
         put(t, i);
     load(t, YAML("A", "v", "w"));

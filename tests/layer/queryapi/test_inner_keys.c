@@ -102,9 +102,7 @@ static CH_WAITS void plant(struct bed *t, struct txn_write write)
 
 static CH_WAITS void lose_first_row(struct bed *t, const char *from)
 {
-    struct txn_page page;
-    OK(txn_scan(t->server->txn, "p/", 0, &(struct txn_scan){ base_bytes_str(from) }, CH_NEVER,
-                &t->arena, &page));
+    struct txn_page page = bed_rows(t, t->server->txn, "p/", from, "");
     plant(t, (struct txn_write){ .key.key = page.rows[0].key, .is_delete = true });
 }
 
@@ -263,6 +261,7 @@ BED_TEST(writes_and_checks_go_on_during_the_backfill)
 
 BED_TEST(the_backfill_pauses_for_a_new_index_and_keeps_its_place)
 {
+    t->store.plain_answers = true;
     enum { ENTITIES = 200 };
     for (int i = 0; i < ENTITIES; i++)
         put(t, TEXT("%d", i), "'v':" TO(1));
@@ -292,8 +291,7 @@ BED_TEST(a_query_that_joins_the_wait_does_not_overwrite_the_checkpoint)
     struct txn_page notes[2];
     for (int i = 0; i < 2; i++) {
         bed_fails(t, RUN_QUERY, BASE_DEADLINE_EXCEEDED, "", GQL, TO_1, "");
-        OK(txn_scan(t->server->txn, "builds", 0, &(struct txn_scan){ BASE_BYTES_LIT("p") },
-                    CH_NEVER, &t->arena, &notes[i]));
+        notes[i] = bed_rows(t, t->server->txn, "builds", "p", "");
         cr_assert_eq(notes[i].count, 1);
     }
     cr_assert_eq(notes[0].rows->timestamp, notes[1].rows->timestamp);

@@ -40,12 +40,15 @@ static const char *report(struct bed *t, int run, int number, const char *databa
 static CH_WAITS double total(struct bed *t, enum ch_measure measure)
 {
     Strata__Queryapi__V1__ReadLedgerRequest request = { .last_day = UINT32_MAX };
-    Strata__Queryapi__V1__ReadLedgerReply reply = { 0 };
     double sum = 0;
-    OK(qry_book_days(keeper(t, "a"), &request, &t->arena, &reply));
-    for (size_t i = 0; i < reply.n_days; i++)
-        for (size_t k = 0; k < reply.days[i]->n_accounts; k++)
-            sum += reply.days[i]->accounts[k]->amounts[measure];
+    do {
+        Strata__Queryapi__V1__ReadLedgerReply reply = { 0 };
+        OK(qry_book_days(keeper(t, "a"), &request, &t->arena, &reply));
+        for (size_t i = 0; i < reply.n_days; i++)
+            for (size_t k = 0; k < reply.days[i]->n_accounts; k++)
+                sum += reply.days[i]->accounts[k]->amounts[measure];
+        request.from = reply.next;
+    } while (request.from.len > 0);
     return sum;
 }
 

@@ -174,6 +174,23 @@ BED_TEST(a_reset_is_a_few_commits_and_keeps_the_definitions)
     cr_assert(strstr(bed_json(t, CALL(qry_database_get, "{'name':'" D "'}")), "PESSIMISTIC"));
 }
 
+/* A page may end at the end of its stored range, which for a scan without an end is the next
+ * generation's prefix. That is no key of this generation, and an empty `next` would begin anew. */
+BED_TEST(a_scan_without_an_end_ends_with_its_generation)
+{
+    begin(t);
+    CALL(qry_database_create, CREATE(""));
+    put(t, "", "A", 1, 3);
+    bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, 200);
+    put(t, "", "A", 1, 3);
+    for (t->store.seed = 0; t->store.seed < 200; t->store.seed++) {
+        struct txn_scan scan = { .start = BASE_BYTES_LIT("E") };
+        struct txn_page page;
+        OK(txn_scan(t->server->txn, "p/d", 0, &scan, CH_NEVER, &t->arena, &page));
+        cr_assert(!page.more || base_bytes_cmp(page.next, scan.start) > 0);
+    }
+}
+
 #define CLONE(to)                                                                   \
     "{'parent':'projects/p','databaseId':'" to "','tags':{'k':'v'},'pitrSnapshot':" \
     "{'database':'" D "','snapshotTime':%s}}"

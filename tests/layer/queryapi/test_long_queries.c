@@ -189,6 +189,7 @@ BED_TEST(a_count_of_all_kinds_leaves_out_statistics)
 /* Only a query that goes on through a whole kind gets large batches, and bypasses the caches. */
 BED_TEST(batches_of_a_long_walk)
 {
+    t->store.plain_answers = true;
     int batches;
     write_all(t, "insert", 1, TASKS);
     cr_assert_eq(run(t, "'kind':[{'name':'T'}],'filter':" IS("a"), &batches), TASKS / 2 + 1);

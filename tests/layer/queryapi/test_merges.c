@@ -88,6 +88,7 @@ BED_TEST(a_wasteful_merge_shows_its_work_and_names_its_index)
 /* The index has descending keys, which makes no difference. */
 BED_TEST(with_its_index_a_query_costs_what_it_returns)
 {
+    t->store.plain_answers = true;
     start(t);
     load(t, "indexes:\n" STANZA "\n    direction: desc");
     cost_of(t, "", "SELECT * " WASTEFUL); /* it caches the definitions */
@@ -102,6 +103,7 @@ BED_TEST(with_its_index_a_query_costs_what_it_returns)
 
 BED_TEST(a_merge_notices_the_index_of_another_server)
 {
+    t->store.plain_answers = true;
     start(t);
     cr_assert_eq(cost_of(t, "", "SELECT __key__ " CHEAP).requests, 2U, "one for each index");
     const char *earlier = base_arena_printf(&t->arena, "'readOptions':{'transaction':'%s'},",

@@ -201,6 +201,7 @@ BED_TEST(random_queries_agree_with_the_model)
     FOR_SEEDS (seed, 1, ROUNDS) {
         *w = (struct model_checker){ .t = t, .model = { .random = seed * 77 } };
         snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+        t->store.seed = seed;
         model_use_inner_keys(seed % 2 == 0);
         if (seed % 2 == 0)
             ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));
@@ -246,6 +247,7 @@ BED_TEST(pages_are_the_same_with_random_indexes)
     FOR_SEEDS (seed, 1, CHANGING_ROUNDS) {
         *w = (struct model_checker){ .t = t, .model = { .random = seed * 83 } };
         snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+        t->store.seed = seed;
         composite_pages = joined_pages = 0;
         store_similar(w);
         for (int i = 0; i < CHANGING_QUERIES; i++) {

@@ -65,6 +65,7 @@ static CH_WAITS void settle(struct bed *t)
 
 BED_TEST(a_query_is_one_request)
 {
+    t->store.plain_answers = true;
     put_three(t, "");
     load(t, false, "  - name: v\n");
     settle(t);
@@ -82,6 +83,7 @@ BED_TEST(a_query_is_one_request)
  * comes first. The server stops guessing for such a kind. */
 BED_TEST(a_wrong_guess_of_a_key_changes_no_result)
 {
+    t->store.plain_answers = true;
     put_three(t, "");
     put(t, "", 4, "nA"); /* it ends as the kind does */
     cr_assert_eq(requests(t, KIND "," BY_W, "3142"), 2);
@@ -95,6 +97,7 @@ BED_TEST(a_wrong_guess_of_a_key_changes_no_result)
 /* The entities that did not fit a scan's reply are read afterwards. */
 BED_TEST(large_entities_take_another_request)
 {
+    t->store.plain_answers = true;
     for (int id = 1; id <= 5; id++)
         bed_call(t, COMMIT,
                  "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'A',"
@@ -106,6 +109,7 @@ BED_TEST(large_entities_take_another_request)
 
 BED_TEST(an_ancestor_query_is_one_request)
 {
+    t->store.plain_answers = true;
     static const char query[] =
         KIND "," BY_W_DOWN ",'filter':{'propertyFilter':{'property':{'name':'__key__'},'op':"
              "'HAS_ANCESTOR','value':{'keyValue':{'path':[" PARENT "]}}}}";
@@ -159,6 +163,7 @@ BED_TEST(nor_are_they_used_with_an_older_txserver)
 /* An entity that came along with its index row is in the read set, like one that was looked up. */
 BED_TEST(a_mapped_entity_is_in_the_read_set)
 {
+    t->store.plain_answers = true;
     put_three(t, "");
     const qry_run_query_reply *reply =
         bed_call(t, RUN_QUERY, "{'readOptions':{'newTransaction':{}},'query':{" KIND "}}");

@@ -109,6 +109,7 @@ static CH_WAITS void compare(struct bed *t, const char *properties,
                              void (*walk)(struct bed *, const char *) CH_WAITS_SLOT)
 {
     uint64_t made[2];
+    t->store.plain_answers = true;
     begin(t, "6");
     for (int many = 0; many < 2; many++) {
         const char *project = many ? "many" : "one";
@@ -260,6 +261,7 @@ static CH_WAITS size_t namespaces(struct bed *t, const char *rest)
 
 BED_TEST(namespaces_are_listed_in_pages_from_their_bound)
 {
+    t->store.plain_answers = true;
     begin(t, "6");
     put(t, "p", "__A", 3 * TENANTS, TENANTS, ""); /* not a reserved kind */
     t->store.scans = 0;

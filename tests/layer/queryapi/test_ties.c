@@ -49,6 +49,7 @@ static CH_WAITS void page_through(struct bed *t, const struct paging *p, size_t 
 static CH_WAITS void page_all_ways(struct bed *t, const char *where, size_t scans)
 {
     static const int ties[] = { 1, 7, PAGE + 1, 500, ORDERS + 1 };
+    t->store.plain_answers = true;
     for (size_t i = 0; i < sizeof(ties) / sizeof(ties[0]); i++) {
         write_orders(t, ORDERS, ties[i], 1);
         for (int way = 0; way < 4; way++)

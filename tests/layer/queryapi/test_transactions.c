@@ -506,6 +506,7 @@ BED_TEST(batches)
  * and asking for those again ends with all of them, each once. */
 BED_TEST(large_lookups)
 {
+    t->store.plain_answers = true;
     enum { COUNT = 12 };
     struct base_buf big = { 0 }, wanted = { 0 };
     memset(base_buf_extend(&big, 700000), 'x', 700000);

@@ -103,6 +103,7 @@ BED_TEST(past_a_limit_the_error_names_it_and_the_index)
 /* Like the same query with its index, it takes one request to the txlayer. */
 BED_TEST(few_matches_take_one_round_trip)
 {
+    t->store.plain_answers = true;
     start(t)->unindexed_queries = true;
     bed_call(t, RUN_QUERY, "{" OF_ONE "}");
     struct double_store before = t->store;

@@ -216,6 +216,7 @@ BED_TEST(pages_are_the_same_with_and_without_indexes)
     FOR_SEEDS (seed, 1, ROUNDS) {
         *w = (struct world){ .t = t, .model = { .random = seed * 79 } };
         snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+        t->store.seed = seed;
         model_use_inner_keys(seed % 2 == 0);
         if (seed % 2 == 0)
             ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));

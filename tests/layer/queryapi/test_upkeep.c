@@ -271,6 +271,7 @@ BED_TEST(statistics_are_not_exported)
     bed_call(t, COMMIT, PUT("upsert"), "{'key':{'path':[{'kind':'__Stat_mine','id':'1'}]}}");
     count_again(t);
     cr_assert_eq(query(t, "", ALL("__Stat_Total__"))->n_entity_results, 1u);
+    config_of(t)->statistics_every = 0; /* or the imported database could get its own */
     ((struct qry_config *)t->server->config)->export_dir = "/exports";
     done_well(t, bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}"));
     done_well(t, bed_call(t, IMPORT, "{'projectId':'q','inputUrl':'gs://b/x'}"));

@@ -1,6 +1,10 @@
 /* txn_double.h: the txlayer in memory, for tests of the layer above: serializable, every past
  * state readable. A client's target "double:ADDRESS" is a store that the test made; several
- * servers may share it. */
+ * servers may share it.
+ *
+ * The double draws each answer from all that txlayer.h allows: where a page ends, its `next`, what
+ * is left unread, and how late the reply comes. The draws depend only on the store's seed and the
+ * request. So one of a test's seeds replays alone, whatever ran before it in the same world. */
 #ifndef TXN_DOUBLE_H
 #define TXN_DOUBLE_H
 
@@ -19,6 +23,8 @@ struct double_store {
     uint64_t last;                  /* timestamp given out */
     int64_t (*clock_us)(void *arg); /* NULL: only counts up */
     void *clock_arg;
+    uint64_t seed;          /* of the draws; a test with several seeds in one world sets each */
+    bool plain_answers;     /* nothing is drawn, for a test that counts requests, rows or time */
     uint64_t delay_us_max;  /* every call waits a random time before and after it acts */
     int lose_commits;       /* so many commits act, and answer UNAVAILABLE */
     const char *down;       /* not NULL: every call fails with this text */

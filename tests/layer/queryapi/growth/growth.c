@@ -194,6 +194,7 @@ static CH_WAITS void fill(struct bed *t, const struct shape *shape)
 static CH_WAITS void story(struct bed *t)
 {
     const struct shape *shape = run->shape;
+    t->store.plain_answers = true;
     t->argv[5] = "--statistics-every=0s";
     names_double_publish(t->names, "/local/settings/level", "6", true);
     bed_restart(t);
