@@ -3,11 +3,13 @@
 
 #include <stdlib.h>
 
+#include "../draws.h"
 #include "chassis/sim.h"
 
 struct inode {
     uint32_t names, handles;
     struct base_buf bytes;
+    size_t hidden; /* the last bytes, of a failed append, which readers do not see yet */
     uint64_t epoch, fence;
     bool sealed;
     ch_time busy_until; /* appends end one after the other */
@@ -23,6 +25,7 @@ static struct {
     size_t count, cap;
     struct blk_double_faults faults;
     struct blk_double_counts counts;
+    struct draws draws;
 } store;
 
 struct blk_client {
@@ -68,6 +71,11 @@ void blk_double_free(void)
 void blk_double_faults(const struct blk_double_faults *faults)
 {
     store.faults = *faults;
+}
+
+void blk_double_plain_answers(void)
+{
+    store.draws.off = true;
 }
 
 struct blk_double_counts blk_double_counts(void)
@@ -161,10 +169,21 @@ static CH_WAITS struct base_status trip(struct blk_client *client, const char *w
     return BASE_STATUS_OK;
 }
 
+/* The way back of a call that has changed something. */
+static CH_WAITS struct base_status reply(struct blk_client *client, const char *what,
+                                         const char *path)
+{
+    draw_late_reply(&store.draws, client->env);
+    if (draw_one_in(&store.draws, 2) && chance(client, store.faults.fail_other))
+        return base_status_make(BASE_UNAVAILABLE, "%s %s: the reply is lost", what, path);
+    return BASE_STATUS_OK;
+}
+
 struct blk_client *blk_client_new(struct ch_env *env, const struct blk_client_options *options)
 {
     struct blk_client *client = calloc(1, sizeof(*client));
     client->env = env;
+    store.draws.state ^= ch_random(env);
     return client;
 }
 
@@ -197,12 +216,17 @@ struct base_status blk_open_append(struct blk_client *client, const char *path,
     }
     inode->fence = options->fence;
     inode->epoch++;
+    inode->hidden = 0;
     inode->handles++;
     struct blk_writer *made = calloc(1, sizeof(*made));
     *made = (struct blk_writer){ client, inode, inode->epoch, false, strdup(path) };
-    *writer = made;
     *length = inode->bytes.len;
-    return BASE_STATUS_OK;
+    status = reply(client, "open", path);
+    if (base_failed(status))
+        blk_writer_close(made);
+    else
+        *writer = made;
+    return status;
 }
 
 /* Writes the parts, but at most `most` bytes. */
@@ -245,7 +269,9 @@ struct base_status blk_append(struct blk_writer *writer, const struct base_bytes
     }
     if (dies || chance(client, store.faults.break_append)) {
         writer->broken = true;
-        write_parts(inode, parts, part_count, (size_t)ch_random_below(client->env, total + 1));
+        size_t written = (size_t)ch_random_below(client->env, total + 1);
+        write_parts(inode, parts, part_count, written);
+        inode->hidden = draw_below(&store.draws, written + 1);
         store.counts.broken++;
         return base_status_make(BASE_UNAVAILABLE, "%s: append failed", writer->path);
     }
@@ -275,7 +301,7 @@ struct base_status blk_writer_seal(struct blk_writer *writer, ch_time deadline)
         return base_status_make(BASE_FAILED_PRECONDITION, "%s: a later writer has it",
                                 writer->path);
     writer->inode->sealed = true;
-    return BASE_STATUS_OK;
+    return reply(writer->client, "seal", writer->path);
 }
 
 void blk_writer_close(struct blk_writer *writer)
@@ -320,12 +346,16 @@ struct base_status blk_read(struct blk_reader *reader, uint64_t offset, void *da
     if (base_failed(status))
         return status;
     struct inode *inode = reader->inode;
-    if (offset < inode->bytes.len)
-        *got = inode->bytes.len - offset < len ? (size_t)(inode->bytes.len - offset) : len;
+    if (!inode->names && draw_one_in(&store.draws, 2))
+        return base_status_make(BASE_NOT_FOUND, "read: the file was deleted");
+    size_t durable = inode->bytes.len - inode->hidden;
+    if (offset < durable)
+        *got = durable - offset < len ? (size_t)(durable - offset) : len;
     if (*got)
         memcpy(data, inode->bytes.data + offset, *got);
     store.counts.reads++;
     store.counts.read_bytes += *got;
+    draw_late_reply(&store.draws, reader->client->env);
     return BASE_STATUS_OK;
 }
 
@@ -351,7 +381,7 @@ struct base_status blk_read_record(struct blk_reader *reader, uint64_t offset, v
 struct base_status blk_reader_length(struct blk_reader *reader, ch_time deadline, uint64_t *length)
 {
     struct base_status status = trip(reader->client, "length", "");
-    *length = reader->inode->bytes.len;
+    *length = reader->inode->bytes.len - reader->inode->hidden;
     return status;
 }
 
@@ -370,6 +400,8 @@ static void describe(const struct name *name, struct base_arena *arena, struct b
                                .length = name->inode->bytes.len,
                                .epoch = name->inode->epoch,
                                .sealed = name->inode->sealed };
+    if (!stat->sealed) /* its last blocks do not count */
+        stat->length -= draw_below(&store.draws, stat->length + 1);
 }
 
 struct base_status blk_stat(struct blk_client *client, const char *path, ch_time deadline,
@@ -401,6 +433,7 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
             describe(&store.names[i], arena, &(*stats)[(*count)++]);
     }
     store.counts.listed += *count;
+    draw_late_reply(&store.draws, client->env);
     return BASE_STATUS_OK;
 }
 
@@ -418,8 +451,9 @@ struct base_status blk_seal(struct blk_client *client, const char *path, uint64_
                                 (unsigned long long)inode->fence);
     inode->fence = fence;
     inode->sealed = true;
+    inode->hidden = 0;
     *length = inode->bytes.len;
-    return BASE_STATUS_OK;
+    return reply(client, "seal", path);
 }
 
 struct base_status blk_rename(struct blk_client *client, const char *from, const char *to,
@@ -437,11 +471,13 @@ struct base_status blk_link(struct blk_client *client, const char *existing, con
     if (store.faults.fail_link && --store.faults.fail_link == 0)
         return base_status_make(BASE_UNAVAILABLE, "link %s: injected", name);
     struct inode *inode = find(existing);
-    if (!inode || find(name) || !inode->sealed)
+    if (!inode || !inode->sealed)
         return base_status_make(inode ? BASE_FAILED_PRECONDITION : BASE_NOT_FOUND,
-                                "%s: no such sealed file, or %s exists", existing, name);
+                                "%s: no such sealed file", existing);
+    if (find(name))
+        return base_status_make(BASE_ALREADY_EXISTS, "%s exists", name);
     add_name(name, inode);
-    return BASE_STATUS_OK;
+    return reply(client, "link", name);
 }
 
 struct base_status blk_delete(struct blk_client *client, const char *path, ch_time deadline)
@@ -452,5 +488,5 @@ struct base_status blk_delete(struct blk_client *client, const char *path, ch_ti
     if (!find(path))
         return base_status_make(BASE_NOT_FOUND, "%s: no such file", path);
     remove_name(path);
-    return BASE_STATUS_OK;
+    return reply(client, "delete", path);
 }

@@ -1,7 +1,11 @@
 /* blk_double.h: blockstore.h in memory, for tests of this layer: one store for all clients of
  * the process, with delays and faults, honouring fences, seals and the order of appends. Its
  * state outlives every client. A client whose node dies in an append leaves all, nothing or a
- * part of it. */
+ * part of it.
+ *
+ * Even without faults it draws its answers from all that the header allows. Replies are late, a
+ * file that is being written seems shorter in a listing, the bytes of a failed append appear only
+ * when the file is sealed or opened again, and the readers of a deleted file fail. */
 #ifndef TESTS_BLK_DOUBLE_H
 #define TESTS_BLK_DOUBLE_H
 
@@ -12,7 +16,7 @@ struct blk_double_faults {
     uint32_t
         /* chances in 1000: an append fails, with any part of it written; the writer is broken */
         break_append;
-    uint32_t fail_other; /* any other call fails with UNAVAILABLE before its effect */
+    uint32_t fail_other; /* any other call fails with UNAVAILABLE, before or after its effect */
     uint32_t fail_link;  /* the link that fails, counted from now; 0: none */
     const char *slow;    /* appends to files below this prefix take so much longer; NULL: none */
     ch_time slow_by;
@@ -26,6 +30,8 @@ struct blk_double_faults {
 void blk_double_new(void);
 void blk_double_free(void);
 void blk_double_faults(const struct blk_double_faults *faults);
+/* From now on nothing is drawn, for a test that counts calls or time. Faults still happen. */
+void blk_double_plain_answers(void);
 struct blk_double_counts {
     uint64_t appends, reads, read_bytes, files, broken, listed, appended_bytes;
 };

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "../draws.h"
 #include "chassis/proto.h"
 #include "chassis/sim.h"
 #include "../../../tablet/src/client/put_plain.h"
@@ -22,6 +23,7 @@ struct tablet_double {
     struct ch_env *world;
     struct ch_gate gate;
     struct tablet_double_faults faults;
+    struct draws draws;
     bool drops_late;
     struct tablet_double_counts counts;
     struct store_tables tables;
@@ -40,6 +42,7 @@ struct tablet_double *tablet_double_new(struct ch_env *world, const char *zone)
 {
     struct tablet_double *tablet = calloc(1, sizeof(*tablet));
     tablet->world = world;
+    tablet->draws.state = ch_random(world);
     ch_gate_init(&tablet->gate, world, "tablet double");
     TAILQ_INIT(&tablet->tables);
     tablet->zone = zone;
@@ -63,6 +66,11 @@ void tablet_double_free(struct tablet_double *tablet)
 void tablet_double_faults(struct tablet_double *tablet, const struct tablet_double_faults *faults)
 {
     tablet->faults = *faults;
+}
+
+void tablet_double_plain_answers(struct tablet_double *tablet, bool plain)
+{
+    tablet->draws.off = plain;
 }
 
 void tablet_double_drop_late(struct tablet_double *tablet)
@@ -123,6 +131,7 @@ static CH_WAITS struct base_status travel(struct tab_client *client, ch_time dea
         return base_status_make(BASE_CANCELLED, "tablet double: cancelled");
     if (spread > 0)
         arrive += (ch_time)dice(client, (uint64_t)spread);
+    arrive += draw_lateness(&client->tablet->draws);
     if (is_cut(client))
         arrive = CH_NEVER;
     if (arrive <= ch_now(client->env))
@@ -286,7 +295,16 @@ struct base_status tab_mutate_rows(struct tab_client *client,
 struct base_status tab_put_cells(struct tab_client *client, const struct tab_put *put,
                                  ch_time deadline)
 {
-    return tab_plain_put(client, put, deadline);
+    struct draws *draws = &client->tablet->draws;
+    struct tab_put first = *put, last = *put;
+    /* The cells of two servers are written apart, and the later ones may be the first to arrive. */
+    if (put->count > 1 && draw_one_in(draws, 4)) {
+        first.count = 1 + draw_below(draws, put->count - 1);
+        last.cells += first.count;
+        last.count -= first.count;
+        BASE_TRY(tab_plain_put(client, &last, deadline));
+    }
+    return tab_plain_put(client, &first, deadline);
 }
 
 static void run_drop(struct tablet_double *tablet, const void *message, uint64_t seed,
@@ -443,9 +461,33 @@ struct base_status tab_snapshot_rows(struct tab_client *client,
                                      const struct tab_snapshot_read *read, ch_time deadline,
                                      tab_row_fn *fn, void *self)
 {
-    if (client->tablet->versions.on)
+    if (client->tablet->versions.on && !draw_one_in(&client->tablet->draws, 4))
         return versions_read(&client->tablet->versions, client, read, deadline, fn, self);
     return tab_plain_rows(client, read, deadline, fn, self);
+}
+
+/* Draws a bound at which a count or a run ends early, as at the end of a tablet. Empty: none. */
+static struct base_bytes draw_cut(struct tablet_double *tablet,
+                                  const struct tab_snapshot_read *read, struct base_arena *arena)
+{
+    struct store_table *table = store_table(&tablet->tables, read->table, false);
+    struct base_bytes key = read->start;
+    struct base_buf behind = { 0 };
+    const struct store_row *row;
+    if (!table || !draw_one_in(&tablet->draws, 2))
+        return BASE_BYTES_EMPTY;
+    base_buf_set(&behind, key);
+    for (size_t rows = 1 + draw_rows(&tablet->draws);
+         rows > 0 && (row = store_seek(table, base_buf_bytes(&behind), false)); rows--) {
+        key = base_bytes(row->key, row->len);
+        base_buf_set(&behind, key);
+        base_buf_put_u8(&behind, 0);
+    }
+    base_buf_free(&behind);
+    struct base_bytes cut = draw_bound(&tablet->draws, key, arena);
+    bool within = base_bytes_cmp(read->start, cut) < 0 &&
+                  (!read->end.len || base_bytes_cmp(cut, read->end) < 0);
+    return within ? cut : BASE_BYTES_EMPTY;
 }
 
 struct base_status tab_snapshot_count(struct tab_client *client,
@@ -453,7 +495,12 @@ struct base_status tab_snapshot_count(struct tab_client *client,
                                       struct base_bytes value_min, ch_time deadline,
                                       struct base_arena *arena, struct tab_count *count)
 {
-    return tab_plain_count(client, read, value_min, deadline, arena, count);
+    struct tab_snapshot_read part = *read;
+    struct base_bytes cut = draw_cut(client->tablet, read, arena);
+    part.end = cut.len ? cut : read->end;
+    BASE_TRY(tab_plain_count(client, &part, value_min, deadline, arena, count));
+    count->next = count->next.len ? count->next : cut;
+    return BASE_STATUS_OK;
 }
 
 struct run_maker {
@@ -461,6 +508,7 @@ struct run_maker {
     const struct tab_run_read *wanted;
     struct base_arena *arena;
     struct tab_run *run;
+    struct draws *draws;
     struct base_buf rows;
     struct base_bytes last;
     size_t bytes;
@@ -485,6 +533,8 @@ static bool add_to_run(void *self, const struct tab_row *row)
     size_t from = wanted->key_skip, cut = MIN(wanted->value_skip, cell->value.len);
     while (from < MIN(key.len, maker->last.len) && key.data[from] == maker->last.data[from])
         from++;
+    if (draw_one_in(maker->draws, 8))
+        from -= draw_below(maker->draws, from - wanted->key_skip + 1);
     const struct base_run_row out = { from - wanted->key_skip,
                                       { key.data + from, key.len - from },
                                       { cell->value.data + cut, cell->value.len - cut },
@@ -500,16 +550,20 @@ bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read 
                       const struct tab_run_read *wanted, ch_time deadline, struct base_arena *arena,
                       struct tab_run *run)
 {
-    struct run_maker maker = { read, wanted, arena, run };
+    struct run_maker maker = { read, wanted, arena, run, &client->tablet->draws };
     struct tab_snapshot_read all = *read;
-    if (client->tablet->faults.no_runs)
+    if (client->tablet->faults.no_runs || draw_one_in(maker.draws, 8))
         return false;
+    struct base_bytes end = draw_cut(client->tablet, read, arena);
+    all.end = end.len ? end : read->end;
     all.rows_max += wanted->skipped_max;
     *run = (struct tab_run){ 0 };
     enum base_code code =
         base_status_drop(tab_snapshot_rows(client, &all, deadline, add_to_run, &maker));
     run->rows = base_buf_keep(arena, &maker.rows);
-    return code == BASE_OK && (run->count || run->skipped || !run->next.len);
+    bool served = code == BASE_OK && (run->count || run->skipped || !run->next.len);
+    run->next = run->next.len ? run->next : end;
+    return served;
 }
 
 struct base_status tab_set_horizon(struct tab_client *client, const struct tab_horizon *horizon,

@@ -1,7 +1,10 @@
 /* tablet_double.h: a google.bigtable.v2-behaving store in memory behind the functions of
  * tablet/tablet.h, with injected delays and failures: lost before the effect, lost after it, an
  * effect that comes late, reads that end half way. Its state outlives every client. Linked in
- * tests in place of the tablet client, which finds the one of its target's zone. */
+ * tests in place of the tablet client, which finds the one of its target's zone.
+ *
+ * Even without faults it draws its answers from all that the headers allow: counts and runs end
+ * anywhere, runs are refused, a put arrives in two parts, and calls are late. */
 #ifndef TESTS_TABLET_DOUBLE_H
 #define TESTS_TABLET_DOUBLE_H
 
@@ -24,6 +27,8 @@ struct tablet_double;
 struct tablet_double *tablet_double_new(struct ch_env *world, const char *zone);
 void tablet_double_free(struct tablet_double *tablet) CH_WAITS;
 void tablet_double_faults(struct tablet_double *tablet, const struct tablet_double_faults *faults);
+/* Stops the draws, for a test that counts calls, rows or time. Faults still happen. */
+void tablet_double_plain_answers(struct tablet_double *tablet, bool plain);
 /* From now on no effect comes late, not even one that is in flight. */
 void tablet_double_drop_late(struct tablet_double *tablet);
 /* Calls of clients whose env's node is `node` hang until their deadline. */

@@ -1,6 +1,6 @@
 /* tablet_double_versions.h: the tablet double's optional mode in which it takes horizons. It uses
  * all the freedom of tablet/versions.h and tablet/snapshot.h at once: it drops what died before a
- * horizon, and reads leave out every tombstone that they may. */
+ * horizon, and most reads leave out every tombstone that they may. */
 #ifndef TESTS_TABLET_DOUBLE_VERSIONS_H
 #define TESTS_TABLET_DOUBLE_VERSIONS_H
 

@@ -157,6 +157,7 @@ static void long_scans(void *arg)
 {
     CH_FIBER_ENTRY();
     size_t live = 20000 / dead_each;
+    tablet_double_plain_answers(world->tablet, true);
     begin(live * dead_each, live);
     tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .no_runs = true });
     struct cost first = check_scan((struct txn_scan){ .bulk = true }, 0);

@@ -487,6 +487,7 @@ static void scanned(void *arg)
 {
     CH_FIBER_ENTRY();
     world_take_horizons(world);
+    tablet_double_plain_answers(world->tablet, true);
     uint64_t at = set("a=1 k=1");
     set("k=");
     rest(COLLECTED);

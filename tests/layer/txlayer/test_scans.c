@@ -242,6 +242,7 @@ static CH_WAITS size_t count_of(struct txn_scan scan, uint64_t timestamp)
 static CH_WAITS void count_around_writes(const char *probe)
 {
     const struct txn_scan all = { .start = BASE_BYTES_LIT("a") };
+    tablet_double_plain_answers(world->tablet, true);
     set("a1=1 a2=1 a3=1");
     uint64_t first = set("b1=1 b2=1 b3=1 c1=1 c2=1 c3=1");
     rest(CH_S);
@@ -255,6 +256,7 @@ static CH_WAITS void count_around_writes(const char *probe)
     cr_assert_eq(count_of(all, 0), 7);
     cr_assert_eq(count_of(all, first), 9);
     cr_assert_eq(probes(probe), 3);
+    tablet_double_plain_answers(world->tablet, false);
     for (size_t limit = 1; limit < 9; limit++)
         for (int down = 0; down < 2; down++)
             cr_assert_eq(
