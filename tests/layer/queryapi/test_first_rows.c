@@ -68,6 +68,7 @@ BED_TEST(a_sum_takes_the_values_of_the_entities_that_were_read_in_a_batch)
 
 BED_TEST(a_limit_bounds_the_entities_that_are_read_and_that_a_transaction_conflicts_with)
 {
+    t->store.plain_answers = true;
     static const char gql[] = "__key__ FROM Post WHERE tags != 3 LIMIT 5";
     posts_begin(t, "");
     posts_put(t, 1, 50, "35");

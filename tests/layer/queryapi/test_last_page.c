@@ -38,6 +38,7 @@ static const char *const plans[] = {
 
 BED_TEST(every_plan_says_whether_its_limit_has_cut_the_results)
 {
+    t->store.plain_answers = true;
     posts_begin(t, INDEXES);
     posts_put(t, 1, 24, "12");
     for (size_t i = 0; i < sizeof(plans) / sizeof(*plans); i++) {
@@ -61,6 +62,7 @@ BED_TEST(every_plan_says_whether_its_limit_has_cut_the_results)
 
 BED_TEST(a_full_page_at_the_end_cursor_says_that_the_cursor_has_ended_it)
 {
+    t->store.plain_answers = true;
     static const char *const kinds[] = { "Post", "__property__" };
     posts_begin(t, "");
     posts_put(t, 1, 10, "1");
@@ -78,6 +80,7 @@ BED_TEST(a_full_page_at_the_end_cursor_says_that_the_cursor_has_ended_it)
 
 BED_TEST(an_ordinary_page_takes_one_more_index_row_and_nothing_else)
 {
+    t->store.plain_answers = true;
     static const char *const orders[] = { "__key__", "__key__ DESC", "n", "n DESC" };
     posts_begin(t, "");
     posts_put(t, 1, 40, "1");
@@ -99,6 +102,7 @@ BED_TEST(an_ordinary_page_takes_one_more_index_row_and_nothing_else)
 
 BED_TEST(the_look_ahead_does_not_search_a_long_range)
 {
+    t->store.plain_answers = true;
     posts_begin(t, "");
     posts_put(t, 1, 500, "");
     posts_put(t, 501, 1000, "");
@@ -120,6 +124,7 @@ BED_TEST(the_look_ahead_does_not_search_a_long_range)
 
 BED_TEST(a_transaction_does_not_conflict_with_a_write_behind_its_page)
 {
+    t->store.plain_answers = true;
     static const char *const queries[] = { "* FROM Post WHERE tags = 1 LIMIT 5",
                                            "* FROM Post WHERE tags = 1 AND tags = 2 LIMIT 5" };
     posts_begin(t, "");
