@@ -1,6 +1,6 @@
 # queryapi over an in-memory txlayer.
 if(TARGET queryapi_core)
-  add_library(txn_double OBJECT ${CMAKE_CURRENT_LIST_DIR}/txn_double.c
+  add_library(txn_double OBJECT ${CMAKE_CURRENT_LIST_DIR}/txn_double.c ${CMAKE_CURRENT_LIST_DIR}/txn_double_reads.c
     ${CMAKE_SOURCE_DIR}/txlayer/src/client/generations.c ${CMAKE_SOURCE_DIR}/txlayer/src/client/replace.c
     ${CMAKE_SOURCE_DIR}/txlayer/src/client/mapping.c ${CMAKE_SOURCE_DIR}/txlayer/src/client/ended.c)
   target_include_directories(txn_double PUBLIC ${CMAKE_CURRENT_LIST_DIR} ${CMAKE_SOURCE_DIR}/txlayer/include

@@ -73,11 +73,6 @@ void blk_double_faults(const struct blk_double_faults *faults)
     store.faults = *faults;
 }
 
-void blk_double_plain_answers(void)
-{
-    store.draws.off = true;
-}
-
 struct blk_double_counts blk_double_counts(void)
 {
     return store.counts;

@@ -30,8 +30,6 @@ struct blk_double_faults {
 void blk_double_new(void);
 void blk_double_free(void);
 void blk_double_faults(const struct blk_double_faults *faults);
-/* From now on nothing is drawn, for a test that counts calls or time. Faults still happen. */
-void blk_double_plain_answers(void);
 struct blk_double_counts {
     uint64_t appends, reads, read_bytes, files, broken, listed, appended_bytes;
 };

@@ -374,7 +374,8 @@ Test(scans, a_page_is_the_same_packed_and_as_older_versions_have_it)
     base_arena_free(&arena);
 }
 
-/* A scan of the keys from "b" to before "f", with a limit of three. Each row's key is one letter. */
+/* A scan of the keys from "b" to before "f", with a limit of three. Each row's key is one
+ * letter. */
 struct answer {
     bool descending;
     const char *keys;
