@@ -73,8 +73,8 @@ void blk_writer_close(struct blk_writer *writer) CH_WAITS;
 
 /* ---- reading ---- */
 /* Follows a file that is being written: reads see every append acknowledged before they began. What
- * they have seen stays. Bytes of a failed append may appear later, when the file is sealed or opened
- * for append, so only a sealed file has a final end. */
+ * they have seen stays. Bytes of a failed append may appear later, when the file is sealed or
+ * opened for append, so only a sealed file has a final end. */
 struct base_status blk_open_read(struct blk_client *client, const char *path, ch_time deadline,
                                  struct blk_reader **reader) CH_WAITS BASE_MUST_CHECK;
 /* Reads up to `len` bytes at `offset`; *got < len only at the durable end. Every byte is checked
