@@ -126,13 +126,6 @@ static CH_WAITS struct base_status find_contents(struct qry_database d, uint64_t
     return BASE_STATUS_OK;
 }
 
-bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions)
-{
-    return definitions->complete != (QRY_USERS | QRY_INNER_KEYS) && !definitions->filling &&
-           definitions->contents != QRY_CONTENTS_OCCUPIED &&
-           ch_cell_level(server->env) >= QRY_INNER_KEYS_LEVEL;
-}
-
 /* A damaged row must not keep clients from writing others, so a failure only means no. */
 bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions,
                 uint64_t timestamp)

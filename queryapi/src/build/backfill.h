@@ -23,8 +23,6 @@
 #include "index/entries.h"
 #include "request/reads.h"
 
-enum { QRY_USERS_LEVEL = 4, QRY_INNER_KEYS_LEVEL = 6 };
-
 /* The extras whose rows entities get. `definitions` may be NULL. */
 unsigned qry_extras_indexed(const struct qry_server *server,
                             const struct qry_definitions *definitions);
@@ -45,8 +43,6 @@ struct base_status qry_backfills_need(struct qry_request *request, struct qry_re
                                       struct base_bytes kind) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- for commits ---- */
-/* Whether a commit with these definitions must ask qry_is_new. */
-bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions);
 /* Whether the database has neither entities nor index rows at `timestamp`, and a backfill that is
  * not ready. `definitions` are those of that snapshot. In doubt the answer is no. Ask before making
  * the commit's index rows, because the server may hear of the feature level at any wait. */

@@ -4,6 +4,7 @@
 #include <uthash.h>
 
 #include "base/codec.h"
+#include "chassis/version.h"
 #include "server.h"
 
 struct qry_catalog_entry {
@@ -236,6 +237,13 @@ struct base_status qry_catalog_get(struct qry_request *request,
 
 /* ---- changes ---- */
 
+bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions)
+{
+    return definitions->complete != (QRY_USERS | QRY_INNER_KEYS) && !definitions->filling &&
+           definitions->contents != QRY_CONTENTS_OCCUPIED &&
+           ch_cell_level(server->env) >= QRY_INNER_KEYS_LEVEL;
+}
+
 bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t timestamp)
 {
     enum { DOUBT_MS = 50 };
@@ -243,7 +251,7 @@ bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t ti
     ch_time now = ch_now(request->server->env);
     HASH_FIND_STR(request->server->catalog.all, request->database, entry);
     bool may = !entry || entry->definitions->version > timestamp ||
-               entry->definitions->contents == QRY_CONTENTS_NONE ||
+               qry_may_be_new(request->server, entry->definitions) ||
                (entry->definitions->inner_keys &&
                 entry->definitions->inner_keys->state == QRY_INDEX_BUILDING);
     for (size_t i = 0; !may && i < entry->definitions->count; i++)

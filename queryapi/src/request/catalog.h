@@ -14,13 +14,15 @@
 #include "txlayer/txlayer.h"
 
 struct qry_request;
+struct qry_server;
 
 typedef Strata__Queryapi__V1__Settings qry_settings;
 
+enum { QRY_USERS_LEVEL = 4, QRY_INNER_KEYS_LEVEL = 6 };
+
 /* What the commits that used a set of definitions have found in its database (qry_is_new). */
 enum qry_contents {
-    QRY_CONTENTS_UNKNOWN,  /* no commit has looked yet */
-    QRY_CONTENTS_NONE,     /* it was empty, so a commit is about to change the definitions */
+    QRY_CONTENTS_NONE,     /* it was empty, or no commit has looked yet */
     QRY_CONTENTS_OCCUPIED, /* it was not known to be empty, and no commit looks again */
 };
 
@@ -66,6 +68,8 @@ struct base_status qry_definitions_read(
     struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
 void qry_definitions_drop(struct qry_definitions *definitions);
 
+/* Whether a commit with these definitions must ask qry_is_new. Such a commit may change them. */
+bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions);
 /* Whether the cache suggests that an index was added or has become ready since `timestamp`. It may
  * not know of one that another server has added, so every 50 ms the answer is yes. */
 bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t timestamp);

@@ -151,6 +151,31 @@ BED_TEST(the_first_commit_aborts_no_open_transaction)
     finds(t, READ_ONLY, 4);
 }
 
+/* The first server has only read, so its cache has no sign of the commit. */
+BED_TEST(open_transactions_advance_past_the_first_commit_of_another_server)
+{
+    const char *transactions[4];
+    level(t->server->env, "6");
+    bed_rest(t, "PATCH", "/v1/projects/p/databases/(default)", "application/json",
+             "updateMask=concurrencyMode", BASE_BYTES_LIT("{\"concurrencyMode\":\"PESSIMISTIC\"}"),
+             200);
+    for (int i = 0; i < 4; i++)
+        transactions[i] = begin_with_a_read(t, i + 1);
+    bed_second(t);
+    ch_sim_kill(t->node2); /* only a start gives its env */
+    level(ch_sim_start(t->node2, ch_service_main, &t->args2), "6");
+    (void)ch_sleep_until(t->env, ch_in(t->env, 20 * CH_MS));
+    t->client = t->second;
+    put(t, "", 9);
+    cr_assert_eq(complete(t, ""), ALL);
+    t->client = t->first;
+    for (int i = 0; i < 4; i++) {
+        const qry_lookup_reply *read = bed_call(
+            t, LOOKUP, "{'keys':[" KEY "],'readOptions':{'transaction':'%s'}}", 9, transactions[i]);
+        cr_assert_eq(read->n_found, 1);
+    }
+}
+
 BED_TEST(a_commit_that_writes_nothing_creates_no_database)
 {
     level(t->server->env, "6");
