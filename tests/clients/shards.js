@@ -40,6 +40,17 @@ script(async () => {
     await assert.rejects(groups('move', 'A/1/B/2', '-', '1'), /names no entity group/);
     await assert.rejects(groups('move', 'B/1', 'A/1', '1'), /does not come before/);
   });
+  await check('the first commit of a sharded database aborts no open transaction', async () => {
+    const empty = new Datastore({ projectId: 'empty' }), keys = [1, 2, 3].map(id => empty.key(['Item', id])), open = keys.map(() => empty.transaction());
+    await strata('groups', 'move', 'Item/2', '-', '1', '--project', 'empty');
+    for (const [i, transaction] of open.entries()) {
+      await transaction.run();
+      await transaction.get(keys[i]);
+      transaction.save({ key: keys[i], data: {} });
+    }
+    for (const transaction of open) await transaction.commit();
+    assert.strictEqual((await empty.get(keys))[0].length, keys.length);
+  });
   await check('transactions go on while groups move and processes die', async () => {
     for (let i = 0; i < rounds; i++) await round(i);
     return `${rounds} kills, ${2 * rounds} moves`;

@@ -126,6 +126,16 @@ static CH_WAITS struct base_status find_contents(struct qry_database d, uint64_t
     return BASE_STATUS_OK;
 }
 
+/* The first commit changes the definitions, which would abort all open transactions that cannot
+ * advance. None can in a sharded database, where the txlayer refuses even a refresh of no reads. */
+static CH_WAITS bool transactions_can_advance(struct qry_database d, uint64_t timestamp)
+{
+    const struct txn_locker nobody = { 0 };
+    const struct txn_lock nothing = { .locker = &nobody };
+    return base_status_drop(
+               txn_refresh(d.txn, d.name, &nothing, timestamp, timestamp, d.deadline)) == BASE_OK;
+}
+
 /* A damaged row must not keep clients from writing others, so a failure only means no. */
 bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions,
                 uint64_t timestamp)
@@ -135,9 +145,11 @@ bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions
         base_status_drop(find_contents(qry_database_of(request), timestamp, &contents)) != BASE_OK)
         return false;
     definitions->contents = contents;
-    if (contents == QRY_CONTENTS_NONE)
-        ch_sim_probe(request->server->env, "queryapi new database needs no backfill");
-    return contents == QRY_CONTENTS_NONE;
+    if (contents != QRY_CONTENTS_NONE ||
+        !transactions_can_advance(qry_database_of(request), timestamp))
+        return false;
+    ch_sim_probe(request->server->env, "queryapi new database needs no backfill");
+    return true;
 }
 
 void qry_backfills_spare(struct txn_commit *commit, struct base_arena *arena)

@@ -44,8 +44,9 @@ struct base_status qry_backfills_need(struct qry_request *request, struct qry_re
 
 /* ---- for commits ---- */
 /* Whether the database has neither entities nor index rows at `timestamp`, and a backfill that is
- * not ready. `definitions` are those of that snapshot. In doubt the answer is no. Ask before making
- * the commit's index rows, because the server may hear of the feature level at any wait. */
+ * not ready. `definitions` are those of that snapshot. In doubt the answer is no, and so it is for
+ * a sharded database. Ask before making the commit's index rows, because the server may hear of the
+ * feature level at any wait. */
 bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions,
                 uint64_t timestamp) CH_WAITS;
 /* Makes a commit to a new database store all backfills as ready. The commit has read the version
