@@ -34,6 +34,7 @@ struct pieces {
     uint64_t table; /* the id of the table that is read; 0: not known yet */
     bool deleted;   /* somebody deleted the table while the backup ran */
     bool left_out;
+    bool has_content;      /* of a database; one without content is absent */
     struct bak__gaps gaps; /* known once a read has met one */
 };
 
@@ -132,6 +133,7 @@ static bool take_row(void *self, struct base_bytes key, struct base_bytes value)
     if (!span->row_count)
         base_buf_put_bytes(&span->first, key);
     bak__row_put(&span->rows, key, value);
+    span->creating->pieces[span->part].has_content |= qry_row_is_content(key);
     span->row_count++;
     span->seen++;
     base_buf_clear(&span->at); /* the least key behind this one */
@@ -402,7 +404,7 @@ static CH_WAITS struct base_status write_manifest(struct creating *c, struct bas
             part->timestamp = 0;
         if (pieces->left_out)
             continue;
-        if (part->table ? !pieces->deleted : part->rows > 0) /* a database without rows is none */
+        if (part->table ? !pieces->deleted : pieces->has_content)
             manifest.parts[manifest.n_parts++] = part;
     }
     BASE_TRY(bak__resources_read(c->work.env, c->cell, !one, &c->contents, &manifest));

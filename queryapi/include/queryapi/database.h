@@ -55,6 +55,9 @@ struct qry_state {
 struct base_status qry_database_ask(struct qry_database database, enum qry_action action,
                                     uint64_t timestamp,
                                     struct qry_state *state) CH_WAITS BASE_MUST_CHECK;
+/* Whether a database that has this row exists. The few other rows stay when its last entity is
+ * deleted. */
+bool qry_row_is_content(struct base_bytes key);
 
 /* ---- marks. Tables of Bigtable have them too. ---- */
 struct qry_work {

@@ -149,6 +149,11 @@ struct base_status qry_state_read_own(struct qry_database d, const char *mark,
                                             "this work was abandoned, or resumed elsewhere.");
 }
 
+bool qry_row_is_content(struct base_bytes key)
+{
+    return !base_bytes_eq(key, QRY_VERSION_ROW) && !base_bytes_eq(key, QRY_USERS_ROW);
+}
+
 struct base_status qry_state_has_rows(struct qry_database d, struct qry_state *state,
                                       struct txn_range range, bool *has)
 {
@@ -160,8 +165,7 @@ struct base_status qry_state_has_rows(struct qry_database d, struct qry_state *s
     *has = false;
     for (struct txn_page page = { .more = true }; page.more && !*has;) {
         BASE_TRY(txn_scan_live(d.txn, d.name, state->read_at, &scan, d.deadline, d.arena, &page));
-        *has = page.count > 0 && !base_bytes_eq(page.rows[0].key, QRY_VERSION_ROW) &&
-               !base_bytes_eq(page.rows[0].key, QRY_USERS_ROW);
+        *has = page.count > 0 && qry_row_is_content(page.rows[0].key);
         txn_scan_advance(&scan, &page);
     }
     return BASE_STATUS_OK;

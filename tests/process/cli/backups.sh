@@ -18,6 +18,11 @@ echo 'args: [--retention=3s, --sweep-every=1s, --sweep-behind=2s]' >>"$dir/jobs/
 refuses 'look for backups' backup list "$dir/typo"
 [ ! -e "$dir/typo" ] || fail "backup list has made a folder"
 
+# A database whose last entity is deleted counts as absent, although it keeps two rows.
+shows '' put Task/1 '{}' --database emptied
+shows '' delete Task/1 --database emptied
+refuses 'nothing to back up' backup create "$dir/emptied"
+
 # The commands about data.
 printf 'indexes:\n- kind: Task\n  properties:\n  - name: n\n  - name: text\n' >"$dir/index.yaml"
 shows added index load "$dir/index.yaml"
