@@ -24,6 +24,8 @@ async function collide(databaseId, method, read, [ofWriter, ofReader]) {
 module.exports = async function checkContention(shows) {
   // The keys of a database that was deleted once have a prefix.
   for (const verb of [['create'], ['delete', '--yes'], ['create']]) await strata('database', ...verb, 'again', '--project', 'theatre');
+  // A database's first commit also changes its metadata. The server would check the reads again, and count a second abort.
+  await send('theatre:commit', { databaseId: 'again', mode: 'NON_TRANSACTIONAL', mutations: upsert() });
   await collide('again', 'lookup', { keys: [key] }, [200, 409]);
   await collide('again', 'runQuery', { gqlQuery: { queryString: 'SELECT __key__ FROM Seat ORDER BY price' } }, [200, 409]);
   await send('theatre/databases?databaseId=locked', { type: 'DATASTORE_MODE', concurrencyMode: 'PESSIMISTIC' });

@@ -2,6 +2,7 @@
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "simulation.h"
+#include "state/state.h"
 #include "strata/queryapi/v1/indexes.pb-c.h"
 
 enum { PREFIX_BYTES = 9 }; /* 01 and the generation */
@@ -46,6 +47,8 @@ static void row_add(struct effect *e, struct base_bytes key, const struct txn_wr
         e->version = write->is_delete ? REMOVED : SET;
     } else if (key.data[1] == 'W') {
         e->settings = true;
+    } else if (base_bytes_eq(key, QRY_USERS_ROW)) {
+        e->index_rows |= !write->is_delete; /* It defines no index that a client could see. */
     } else if (key.data[1] == 'X') {
         ProtobufCMessage *index;
         OK(ch_proto_decode(&strata__queryapi__v1__index__descriptor, write->value, &arena, &index));

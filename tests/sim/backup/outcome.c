@@ -8,9 +8,12 @@ enum { PATIENCE_S = 20 }; /* a job that is delayed for longer may miss a deadlin
 #define FOR_STATES(s, job, d) \
     for (const struct state *(s) = model[d]; (s) != (job)->first[d]->before; (s) = (s)->before)
 
-/* An update that asks for what is set already writes nothing, so even a fill does not refuse it. */
+/* An update that asks for what is set already writes nothing, so even a fill does not refuse it.
+ * Neither does a request for an index that the fill defines while the request is under way. */
 static bool changes_nothing(const struct job *job, const struct state *s)
 {
+    if (job->kind == INDEX)
+        return s->contents.index && !job->first[job->database]->contents.index;
     return s->contents.has_settings &&
            ((job->kind == PROTECT && job->on == s->contents.protected) ||
             (job->kind == RETAIN && job->on == (s->retained_since != 0)));
