@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "chassis/offload.h"
 #include "pb.h"
 
 #define PART "part-"
@@ -24,6 +25,34 @@ struct clu_versions clu_versions_of(struct ch_env *env, const char *agent_dir,
                                     struct base_arena *arena)
 {
     return (struct clu_versions){ env, arena, base_arena_printf(arena, "%s/versions", agent_dir) };
+}
+
+struct path_call {
+    int (*function)(const char *path);
+    const char *path;
+    int error;
+};
+
+static void path_call_run(void *arg)
+{
+    struct path_call *call = arg;
+
+    call->error = call->function(call->path) == 0 ? 0 : errno;
+}
+
+/* Returns an errno. The call runs on a helper thread, because an agent whose disk hangs must go on
+ * reporting. */
+static CH_WAITS int path_call(struct ch_env *env, int (*function)(const char *), const char *path)
+{
+    struct path_call call = { function, path, 0 };
+
+    ch_offload(env, path_call_run, &call);
+    return call.error;
+}
+
+static int make_executable(const char *path)
+{
+    return chmod(path, 0700);
 }
 
 /* ---- installing ---- */
@@ -61,8 +90,9 @@ static CH_WAITS struct base_status program_accept(const struct clu_versions *ver
     if (!base_bytes_eq(ch_bytes_of(arrived->programs[arrived->count - 1]->sha256),
                        ch_bytes_of(sent->sha256)))
         return base_status_make(BASE_DATA_LOSS, "%s: the checksum is wrong", path);
-    if (chmod(path, 0700) != 0)
-        return base_status_errno(errno, path);
+    int error = path_call(versions->env, make_executable, path);
+    if (error)
+        return base_status_errno(error, path);
     BASE_TRY(ch_file_open(versions->env, path, CH_FILE_READ, &file));
     struct base_status status = ch_file_sync(file);
     ch_file_close(file);
@@ -157,8 +187,8 @@ static CH_WAITS struct base_status folder_remove(const struct clu_versions *vers
     for (size_t i = 0; i < count; i++)
         if (base_status_drop(clu_program_check(base_bytes_str(names[i]))) == BASE_OK)
             BASE_TRY(ch_file_remove(versions->env, below(versions, folder, names[i])));
-    return rmdir(folder) == 0 || errno == ENOTEMPTY ? BASE_STATUS_OK
-                                                    : base_status_errno(errno, folder);
+    int error = path_call(versions->env, rmdir, folder);
+    return !error || error == ENOTEMPTY ? BASE_STATUS_OK : base_status_errno(error, folder);
 }
 
 static bool among(const char *const *texts, const char *text)

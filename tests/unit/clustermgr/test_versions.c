@@ -2,7 +2,9 @@
  * leads out of the folder of versions. */
 #include "clustermgr/versions.h"
 
+#include <fcntl.h>
 #include <openssl/sha.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "chassis/version.h"
@@ -11,6 +13,23 @@
 
 static const char good[] = "code " CH_STAMP_MARK "2 1.0 code",
                   torn[] = "c0de " CH_STAMP_MARK "2 1.0 code";
+
+/* A disk that hangs must not stop the agent's loop, which reports that fault. So the two functions
+ * below replace the C library's, and count where they are called. */
+static _Thread_local bool is_loop;
+static _Atomic int calls_on_loop, calls_beside_loop;
+
+int chmod(const char *file, mode_t mode)
+{
+    ++*(is_loop ? &calls_on_loop : &calls_beside_loop);
+    return fchmodat(AT_FDCWD, file, mode, 0);
+}
+
+int rmdir(const char *path)
+{
+    ++*(is_loop ? &calls_on_loop : &calls_beside_loop);
+    return unlinkat(AT_FDCWD, path, AT_REMOVEDIR);
+}
 
 static CH_WAITS enum base_code put(const struct clu_versions *versions, const char *version,
                                    const char *name, const char *bytes)
@@ -46,6 +65,7 @@ static int story(struct ch_env *env, void *dir)
     struct clu_versions versions = clu_versions_of(env, dir, &arena);
     char **names;
 
+    is_loop = true;
     for (size_t i = 0; i < sizeof(tricks) / sizeof(tricks[0]); i++) {
         cr_assert_eq(put(&versions, tricks[i], "strata", good), BASE_INVALID_ARGUMENT);
         cr_assert_eq(put(&versions, "1.0", tricks[i], good), BASE_INVALID_ARGUMENT);
@@ -77,6 +97,8 @@ static int story(struct ch_env *env, void *dir)
                                               others[i])),
                      0);
     cr_assert(!base_failed(clu_versions_prune(&versions, (const char *[]){ NULL })));
+    cr_assert_eq(calls_on_loop, 0);
+    cr_assert_gt(calls_beside_loop, 0);
     cr_assert(rmdir(versions.folder) == 0 && rmdir(dir) == 0, "something is left");
     base_arena_free(&arena);
     return 0;
