@@ -59,8 +59,10 @@ static CH_WAITS void verdict_add(struct cli *cell, void *arg)
     else
         *verdict = console_status_of_stopped(cell->cell_there ? cell->cell.cell : cell->dir,
                                              verdicts->arena);
-    /* An emulator's agent does not probe. */
-    if (((*verdict)->healthy && !cell->cell.emulator) || console_status_names_fault(*verdict)) {
+    /* An emulator's agent does not probe, and a silent agent cannot report what it finds. */
+    bool agents_probe = !cell->cell.emulator && !console_status_names_silence(*verdict);
+
+    if (((*verdict)->healthy && agents_probe) || console_status_names_fault(*verdict)) {
         ch_gate_stop(&gate);
         return;
     }

@@ -18,6 +18,9 @@ struct base_status console_get_status(struct console_cell *cell,
 CONSOLE_PB(Status) * console_status_of_stopped(const char *name, struct base_arena *arena);
 /* Whether the verdict is not healthy, and begins with a fault of a machine's disk or network. */
 bool console_status_names_fault(const CONSOLE_PB(Status) * status);
+/* Whether the verdict warns of a machine or a process that does not answer. A fault of that
+ * machine may then be missing from the verdict, even if it is healthy. */
+bool console_status_names_silence(const CONSOLE_PB(Status) * status);
 /* Puts a fault of a machine's disk, which the caller has found itself, first in a verdict. */
 void console_status_blame_disk(CONSOLE_PB(Status) * status, const char *machine, const char *fault,
                                struct base_arena *arena);

@@ -138,6 +138,19 @@ bool console_status_names_fault(const CONSOLE_PB(Status) * status)
            is(status->messages[0]->name, "machine_degraded");
 }
 
+bool console_status_names_silence(const CONSOLE_PB(Status) * status)
+{
+    for (size_t i = 0; i < status->n_messages; i++) {
+        const CONSOLE_PB(Finding) *message = status->messages[i];
+
+        if (message->severity > NOTE &&
+            (is(message->name, "machine_down") || is(message->name, "machine_silent") ||
+             is(message->name, "process_silent")))
+            return true;
+    }
+    return false;
+}
+
 void console_status_blame_disk(CONSOLE_PB(Status) * status, const char *machine, const char *fault,
                                struct base_arena *arena)
 {

@@ -42,6 +42,14 @@ fsfreeze -f "$disk"
 # shellcheck disable=SC2016 # `timeout` could not end the command itself if that waited for the disk
 timeout 60 bash -c 'until grep "^Cluster main .* m1 .* hangs" <<<"$("$0" status)"; do :; done' "$strata" || fail "status of a secured cluster"
 fsfreeze -u "$disk"
+
+# A cluster whose agent is silent can still count as healthy, and then only the command can find the fault.
+soon '^Cluster main is healthy' status
+agent=$(pgrep -f -- "/clusteragent .*$STRATA_DIR/") || { fail "there is no agent"; exit 1; }
+kill -STOP "$agent"
+fsfreeze -f "$disk"
+refuses "Cluster main is not healthy: machine m1 has a fault: the disk of $STRATA_DIR/machines/m1" status
+fsfreeze -u "$disk"
 shows '' down --kill
 export STRATA_DIR=$dir/cluster
 
