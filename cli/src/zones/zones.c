@@ -162,6 +162,8 @@ static CH_WAITS struct base_status relay_apply(struct system *system)
         return base_status_errno(errno, file);
     if (cli_signal(cli, NULL, "relay", SIGHUP) > 0)
         return BASE_STATUS_OK;
+    /* The zones' common directory has no cell.json, but the defaults name the relay's sockets. */
+    BASE_TRY(base_status_unless(cli_cell_load(cli), BASE_NOT_FOUND));
     BASE_TRY(cli_sockets_make(cli));
     BASE_TRY(ch_process_start(cli->env, &spec, &process));
     ch_process_free(process);
@@ -448,9 +450,11 @@ int cli_zones_up(struct cli *cli, const struct cli_args *args)
     struct system system;
     struct ch_file *lock = NULL;
     ch_time began = ch_now(cli->env);
-    struct base_status status = ch_dir_make(cli->env, cli->dir);
+    struct base_status status = cli_has_zones(cli) ? BASE_STATUS_OK : clu_path_check(cli->dir);
     bool good = false;
 
+    if (!base_failed(status))
+        status = ch_dir_make(cli->env, cli->dir);
     if (!base_failed(status) && base_status_drop(cli_cell_load(cli)) != BASE_NOT_FOUND)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "%s holds a cluster already; zones need a directory of their own",

@@ -82,6 +82,9 @@ struct clu_cluster {
  * *cluster has the defaults of a new one. DATA_LOSS: the file is damaged. */
 struct base_status clu_cluster_load(const struct clu_dir *dir,
                                     struct clu_cluster *cluster) CH_WAITS BASE_MUST_CHECK;
+/* Refuses a path that is not UTF-8. A new cluster's paths go into JSON and into its jobs'
+ * arguments, which are text. */
+struct base_status clu_path_check(const char *path) BASE_MUST_CHECK;
 /* Writes cell.json, and makes the sockets' directory. */
 struct base_status clu_cluster_save(const struct clu_dir *dir,
                                     const struct clu_cluster *cluster) CH_WAITS BASE_MUST_CHECK;

@@ -191,8 +191,7 @@ struct base_status clu_cluster_load(const struct clu_dir *dir, struct clu_cluste
     return status;
 }
 
-/* A new cluster's paths go into JSON and into its jobs' arguments, which are text. */
-static struct base_status path_check(const char *path)
+struct base_status clu_path_check(const char *path)
 {
     return base_is_utf8(base_bytes_str(path))
                ? BASE_STATUS_OK
@@ -207,9 +206,9 @@ struct base_status clu_cluster_save(const struct clu_dir *dir, const struct clu_
     char *text;
 
     if (!cluster->founded)
-        BASE_TRY(path_check(dir->path));
+        BASE_TRY(clu_path_check(dir->path));
     if (cluster->emulator)
-        BASE_TRY(path_check(cluster->sockets));
+        BASE_TRY(clu_path_check(cluster->sockets));
     BASE_TRY(clu_sockets_make(dir, cluster));
     machines = json_array();
     masters = json_array();

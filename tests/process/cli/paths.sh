@@ -16,7 +16,7 @@ shows '' down --kill --yes
 
 refuses 'not valid UTF-8; rename it' up --dir "$dir/"$'caf\xe9' "${ports[@]}"
 refuses 'not valid UTF-8; rename it' up --dir "$dir/"$'zon\xe9' --zones 3
-"$strata" down --kill --dir "$dir/"$'zon\xe9' >/dev/null 2>&1 # The relay has started before the refusal.
+[ ! -e "$dir/"$'zon\xe9' ] || fail "the refused command has made its directory"
 
 # The sockets cannot be in this TMPDIR, and commands reach the emulator's directory by a link.
 export TMPDIR=$odd/$'{a,b}\nc'

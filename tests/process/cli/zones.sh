@@ -32,6 +32,11 @@ answers zone-b /zone-b/echo/0 "inside it"
 shows 'zone zone-b: up' zone mend zone-b
 answers zone-a /zone-b/echo/0 "it was mended"
 
+relay=$(pgrep -f -- "zone-relay $STRATA_DIR/relay") && kill -KILL "$relay" || fail "there is no relay"
+soon 'the relay between them does not run' zones
+shows 'zone zone-b: up' zone mend zone-b
+answers zone-a /zone-b/echo/0 "the command has started the relay again"
+
 shows 'zone zone-a is down' zone stop zone-a -9
 shows 'zone-a data down 0 of 1' zones
 shows /zone-b/echo/0 names
