@@ -52,11 +52,14 @@ static CH_WAITS double total(struct bed *t, enum ch_measure measure)
     return sum;
 }
 
-static CH_WAITS void put(struct bed *t)
+/* The key is fixed, because an entity's size depends on its id, and on whether that id gives it an
+ * entry for __scatter__. */
+static CH_WAITS void put(struct bed *t, char name)
 {
-    bed_call(
-        t, COMMIT,
-        "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'A'}]}}}]}");
+    bed_call(t, COMMIT,
+             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'A',"
+             "'name':'%c'}]}}}]}",
+             name);
 }
 
 static void enter_twenty(void *arg)
@@ -69,7 +72,7 @@ static void enter_twenty(void *arg)
 BED_TEST(a_report_counts_once)
 {
     struct ch_gather gather;
-    put(t);
+    put(t, 'a');
     t->store.lose_commits = 1;
     cr_assert_eq(enter(t, "a", report(t, 1, 1, "")), -1);
     cr_assert_eq(enter(t, "a", report(t, 1, 1, "")), 100);
@@ -107,7 +110,7 @@ BED_TEST(tables_of_all_zones_are_charged_once_by_time)
 {
     const char *table = "{\"stored\":[{\"project\":\"p\",\"database\":\"i\",\"amounts\":[0,0,0,0,0,"
                         "0,0,0,0,1000]}]}";
-    put(t);
+    put(t, 'a');
     cr_assert_eq(enter(t, "a", table), 1000);
     cr_assert_eq(enter(t, "b", table), 2000);
     ch_sleep_until(t->env, ch_in(t->env, 60 * CH_S));
@@ -121,16 +124,16 @@ BED_TEST(tables_of_all_zones_are_charged_once_by_time)
 
 BED_TEST(a_recount_finds_what_no_report_has_told)
 {
-    put(t);
+    put(t, 'a');
     OK(qry_ledger_discover(keeper(t, "a")));
     OK(qry_ledger_recount(keeper(t, "a")));
     double one = enter(t, "a", "{}");
     cr_assert_gt(one, 30);
     ((struct qry_config *)t->server->config)->statistics_every = 0;
-    put(t);
-    put(t);
+    put(t, 'b');
+    put(t, 'c');
     cr_assert_eq(enter(t, "a", report(t, 1, 1, "")), one + 100);
     ch_sleep_until(t->env, ch_in(t->env, 61 * CH_S));
     OK(qry_ledger_recount(keeper(t, "a")));
-    cr_assert_float_eq(enter(t, "a", "{}"), 3 * one, 6, "an id takes 6 to 8 bytes");
+    cr_assert_eq(enter(t, "a", "{}"), 3 * one);
 }
