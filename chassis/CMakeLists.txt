@@ -3,6 +3,10 @@
 strata_part(proto PUBLIC_DEPS base PkgConfig::PROTOBUF_C DEPS PkgConfig::JANSSON m)
 strata_part(trust PUBLIC_DEPS base DEPS chassis_proto PkgConfig::CRYPTO PkgConfig::JANSSON)
 strata_part(fiber PUBLIC_DEPS base DEPS Threads::Threads boost_context)
+include(CheckLibraryExists)
+check_library_exists(boost_context jump_fcontext "" HAVE_C_FCONTEXT)
+target_compile_definitions(chassis_fiber PRIVATE $<$<BOOL:${HAVE_C_FCONTEXT}>:HAVE_C_FCONTEXT>)
+target_compile_options(chassis_fiber PRIVATE -g2) # tools/gdb-fibers.py reads these structures.
 strata_part(env PUBLIC_DEPS chassis_fiber chassis_proto DEPS proto_rpc ZLIB::ZLIB)
 strata_part(obs PUBLIC_DEPS chassis_env DEPS PkgConfig::JANSSON m)
 strata_part(real PUBLIC_DEPS chassis_obs chassis_trust DEPS PkgConfig::GRPC PkgConfig::ABSL Threads::Threads)

@@ -49,6 +49,10 @@ void __tsan_switch_to_fiber(void *fiber, unsigned flags);
 struct transfer {
     void *from, *data;
 };
+#ifndef HAVE_C_FCONTEXT /* Newer versions export the same two functions only by their C++ names. */
+#define jump_fcontext _ZN5boost7context6detail13jump_fcontextEPvS2_
+#define make_fcontext _ZN5boost7context6detail13make_fcontextEPvmPFvNS1_10transfer_tEE
+#endif
 struct transfer jump_fcontext(void *to, void *data);
 void *make_fcontext(void *stack_top, size_t size, void (*fn)(struct transfer transfer));
 

@@ -187,7 +187,7 @@ static void add_rows_of_builds(struct judging *j, struct txn_key owner,
 {
     for (const struct qry_entry *entry = all->items; entry < all->items + all->count; entry++)
         if (!entry->unsure && qry_row_is_built_after(j->definitions, entry->key, j->snapshot) &&
-            !bsearch(&(struct suspect){ owner, *entry }, j->rows, j->count, sizeof(*j->rows),
+            !bsearch((&(struct suspect){ owner, *entry }), j->rows, j->count, sizeof(*j->rows),
                      by_owner))
             add_write(j, (struct txn_write){ { owner.group, base_bytes_dup(j->arena, entry->key) },
                                              .value = base_bytes_dup(j->arena, entry->value) });

@@ -70,7 +70,7 @@ static int has_name(const void *name, const void *live)
 
 static struct tab_live *lock_of(const struct tab_live *live, size_t count, struct base_bytes name)
 {
-    return count ? bsearch(&name, live, count, sizeof(*live), has_name) : NULL;
+    return count ? (struct tab_live *)bsearch(&name, live, count, sizeof(*live), has_name) : NULL;
 }
 
 struct tab_live *tab_live_find(struct tab_live *live, size_t count, struct base_bytes server)

@@ -21,16 +21,17 @@ struct parsed {
 static struct parsed parse(const char *text)
 {
     static const char *const ends[] = { INTO, " from ", " in operation " };
-    char *end = strchr(text, 0);
+    const char *end = strchr(text, 0);
     for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
-        char *found = strstr(text, ends[i]);
+        const char *found = strstr(text, ends[i]);
         if (found && found < end)
             end = found;
     }
     struct parsed parsed = { base_bytes(text, (size_t)(end - text)) };
+    char *after = NULL;
     if (strncmp(end, INTO, strlen(INTO)) == 0)
-        parsed.table = strtoull(end + strlen(INTO), &end, 10);
-    parsed.rest = end;
+        parsed.table = strtoull(end + strlen(INTO), &after, 10);
+    parsed.rest = after ? after : end;
     return parsed;
 }
 

@@ -86,7 +86,7 @@ static void say(void *self, const char *text)
 static void spin(void *arg)
 {
     CH_FIBER_ENTRY();
-    for (volatile uint64_t i = 0;; i++)
+    for (volatile bool spins = true; spins;)
         ;
 }
 
