@@ -20,6 +20,7 @@ if (spawnSync('unshare', ['--net', 'true']).status !== 0) {
 const { NEW_STRATA, NEW_PACKAGE, ZONES } = process.env;
 const ZONE_FLAGS = { north: [], south: ['--zone-of', 'north'], tower: ['--zone-of', 'north', '--witness'] };
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED|ABORTED|ECONNREFUSED|ECONNRESET|EPIPE)$/;
+const CONNECTIONS_MAX = 1200; // The restarted tasks need a few hundred. A connection for each question would make thousands.
 const cluster = new FaultyCluster(process.argv[2]), documents = new Documents('documents');
 const hostsOf = ZONES ? { Datastore: [1, 2], Bigtable: [1] } : { Datastore: cluster.hosts, Bigtable: cluster.hosts };
 let zones, clients, loads; // `zones` has a client at the first host of each zone.
@@ -98,8 +99,16 @@ async function changeTo(version, ...args) {
   for (const zone of zones) {
     await zone.strata('upgrade', ...args, '--watch', '0');
     const processes = (await zone.strata('upgrade', 'status')).trim().split('\n').slice(1, -1);
-    assert.deepStrictEqual(new Set(processes.map(line => line.split(/ +/)[2])), new Set([version]));
+    const others = processes.filter(line => line.split(/ +/)[2] !== version);
+    assert(processes.length > 0 && others.length === 0, `not at ${version}: ${others.join('; ')}`);
   }
+}
+
+// The TCP connections that the first host has opened, which is where the commands run.
+function connectionsOpened() {
+  const { stdout } = spawnSync('ip', ['netns', 'exec', `${cluster.namespace}1`, 'cat', '/proc/net/snmp'], { encoding: 'utf8' });
+  const [names, values] = stdout.match(/^Tcp:.*/gm).map(line => line.split(' '));
+  return values[names.indexOf('ActiveOpens')] - values[names.indexOf('AttemptFails')];
 }
 
 async function finishUpgrade() {
@@ -123,7 +132,13 @@ async function main() {
     cluster.programs = oldPrograms;
   });
   cluster.programs = path.dirname(NEW_STRATA);
+  const openedBefore = connectionsOpened();
   await stage('forward again', () => changeTo(NEW, NEW_PACKAGE));
+  await check('the upgrade keeps its connections between two surveys', () => {
+    const opened = connectionsOpened() - openedBefore;
+    assert(opened < CONNECTIONS_MAX, `${opened} connections were opened`);
+    return `${opened} connections`;
+  });
   await stage('finished, with old versions in history files', async () => {
     await finishUpgrade();
     for (const zone of zones.slice(0, 2)) await documents.untilInHistoryFiles(zone);

@@ -47,6 +47,7 @@ struct cli {
     bool cell_there; /* cell.json was there */
     bool as_machine; /* in a fleet: DIR/admin is not used */
     bool json;       /* --json was given, so stdout gets nothing else */
+    bool polls;      /* cli_call keeps its connections, because the same questions come again */
     struct ch_leader *master;
     struct console_cell *observed;
     struct {

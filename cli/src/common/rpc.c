@@ -158,6 +158,9 @@ static CH_WAITS struct base_status call(struct cli *cli, const char *address,
 struct base_status cli_call(struct cli *cli, const char *address, const struct ch_method *method,
                             const void *request, int64_t timeout_ms, void *reply)
 {
+    if (cli->polls)
+        return console_call(cli_observed(cli), address, method, request, timeout_ms * CH_MS,
+                            &cli->arena, reply);
     return call(cli, address, method, request, timeout_ms, true, reply);
 }
 

@@ -210,6 +210,7 @@ struct base_status cli_survey_take(struct cli *caller, struct cli_survey *survey
     *survey = (struct cli_survey){ *caller, .ill = "no clustermaster answers" };
     cli->arena = (struct base_arena){ 0 };
     cli->observed = cli_observed(caller);
+    cli->polls = true;
     struct base_status status = cli_tasks_list(cli, "", &survey->tasks);
     caller->master = cli->master; /* the first call makes it */
     BASE_TRY(status);
