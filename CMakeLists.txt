@@ -10,6 +10,7 @@ set(STRATA_LEVEL 6) # the feature level: docs/internals/hacking.md, changing a f
 if(NOT STRATA_LAYERS OR "bench" IN_LIST STRATA_LAYERS) # a whole build gets the layers that are new since it was configured
   set(STRATA_LAYERS base proto chassis consensus clustermgr blockstore tablet txlayer queryapi backup console cli tests bench)
 endif()
+file(STRINGS packages/programs.txt STRATA_PROGRAMS)
 set(STRATA_SANITIZE "" CACHE STRING "address, thread, or empty")
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
@@ -35,8 +36,7 @@ endforeach()
 
 # What a cell runs, without tests and benchmarks.
 if(TARGET strata)
-  file(STRINGS packages/programs.txt programs)
-  add_custom_target(programs DEPENDS ${programs})
+  add_custom_target(programs DEPENDS ${STRATA_PROGRAMS})
   install(CODE "set(STRATA_BIN \"${CMAKE_RUNTIME_OUTPUT_DIRECTORY}\")" SCRIPT cmake/StrataInstall.cmake ALL_COMPONENTS)
 endif()
 

@@ -34,7 +34,7 @@ function(strata_proto name)
     COMMENT "Generating ${name}" VERBATIM)
   add_library(${name} STATIC ${outputs})
   set_target_properties(${name} PROPERTIES STRATA_PROTO_INPUTS "${inputs}")
-  target_compile_options(${name} PRIVATE -w)
+  target_compile_options(${name} PRIVATE -w ${STRATA_UNOPTIMIZED}) # It is mostly tables, which the chassis interprets.
   target_include_directories(${name} SYSTEM PUBLIC ${STRATA_PROTO_OUT})
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/chassis/include)
   target_link_libraries(${name} PUBLIC base PkgConfig::PROTOBUF_C ${A_DEPS})

@@ -8,19 +8,24 @@
 add_custom_target(quick_tests_all)
 add_custom_target(quick_unit_tests)
 add_custom_target(quick_layer_tests)
+if(CRITERION_FOUND)
+  add_library(no_libgit2 OBJECT ${CMAKE_SOURCE_DIR}/tests/support/no_libgit2.c)
+endif()
 if(CRITERION_FOUND AND NOT CMAKE_CROSSCOMPILING) # qemu-user has no subreapers.
   add_executable(cpu_time ${CMAKE_SOURCE_DIR}/tests/support/cpu_time.c)
 endif()
 
 # strata_check(NAME COMMAND … [NEEDS targets…] [LABEL kind] [LAYER name] [SLOW [BENCH]] [WAITS] [TIMEOUT s]):
 # a test that is any command. It is skipped when it exits with 77.
+#   NEEDS   what is built for it. A change that goes into one of these affects the test (tools/affected-tests)
 #   LAYER   by default STRATA_TESTED_LAYER (tests/CMakeLists.txt), or else the directory at the top
 #   BENCH   a benchmark's smoke test, which CI leaves to `.ci/run --full`
-#   WAITS   a test with real daemons that mostly waits
+#   WAITS   a test with real daemons whose CPU time is at most about a quarter of its duration
 #
-# `./dev test` gives ctest four slots for each core. A test with real daemons takes three, and starts
-# early; any other takes two. So two cores run two clusters and one further test. Simulations have no
-# deadlines in real time, so they run at a lower priority, on the CPU that the clusters leave.
+# `./dev test` gives ctest nine slots for two cores. A test with real daemons takes three, and starts
+# early. One that waits takes one, and any other two. So two cores run two busy clusters, a waiting one
+# and one further test. Simulations have no deadlines in real time, so they run at a lower priority, on
+# the CPU that the clusters leave.
 function(strata_check name)
   cmake_parse_arguments(PARSE_ARGV 1 A "SLOW;WAITS;BENCH" "LABEL;LAYER;TIMEOUT" "COMMAND;NEEDS")
   file(RELATIVE_PATH directory ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
@@ -33,10 +38,15 @@ function(strata_check name)
   endforeach()
 
   set(slots 2)
+  set(environment STRATA_BALLAST=set:0)
   if(label MATCHES "layer|sim")
     list(PREPEND A_COMMAND nice -n 5)
     math(EXPR timeout "${timeout} * 2")
-  elseif(label MATCHES "process|client" AND NOT A_WAITS)
+    # A simulation frees and allocates much. Large pages, and a heap that does not shrink, save page faults.
+    list(APPEND environment GLIBC_TUNABLES=set:glibc.malloc.hugetlb=1:glibc.malloc.top_pad=0x400000:glibc.malloc.trim_threshold=0x40000000:glibc.malloc.mmap_threshold=0x2000000)
+  elseif(A_WAITS)
+    set(slots 1)
+  elseif(label MATCHES "process|client")
     set(slots 3)
   endif()
   if(CMAKE_CROSSCOMPILING) # It runs under qemu.
@@ -47,6 +57,12 @@ function(strata_check name)
     math(EXPR timeout "${timeout} * 4")
     set(slots 4)
   endif()
+  if(A_SLOW AND label MATCHES "process|client" AND TARGET strata)
+    list(APPEND A_NEEDS programs)
+  endif()
+  set(needed_files ${A_NEEDS})
+  list(TRANSFORM needed_files REPLACE "^programs$" "${STRATA_PROGRAMS}")
+  list(TRANSFORM needed_files REPLACE ".+" "$<TARGET_FILE:\\0>")
   if(TARGET cpu_time)
     list(PREPEND A_COMMAND $<TARGET_FILE:cpu_time>)
     list(APPEND A_NEEDS cpu_time)
@@ -72,7 +88,7 @@ function(strata_check name)
   endif()
   add_test(NAME ${name} COMMAND ${A_COMMAND})
   set_tests_properties(${name} PROPERTIES LABELS "${label};${layer};${speed}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
-                       PROCESSORS ${slots} COST ${cost} ENVIRONMENT_MODIFICATION STRATA_BALLAST=set:0)
+                       PROCESSORS ${slots} COST ${cost} REQUIRED_FILES "${needed_files}" ENVIRONMENT_MODIFICATION "${environment}")
 endfunction()
 
 # strata_test(NAME SOURCES … DEPS … [PRIVATE_OF dir…] [SLOW_CASES case…] [SEEDED case… [FEW_SEEDS n]] …):
@@ -87,6 +103,9 @@ function(strata_test name)
   endif()
   cmake_parse_arguments(A "SLOW;WAITS" "LABEL;LAYER;TIMEOUT;FEW_SEEDS" "SOURCES;DEPS;NEEDS;PRIVATE_OF;SLOW_CASES;SEEDED" ${ARGN})
   add_executable(${name} ${A_SOURCES})
+  set(cases ${A_SOURCES})
+  list(FILTER cases INCLUDE REGEX "/test_[^/]*$") # The other files are models and checkers, whose speed matters.
+  set_source_files_properties(${cases} PROPERTIES COMPILE_OPTIONS ${STRATA_UNOPTIMIZED})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)
   foreach(dir IN LISTS A_PRIVATE_OF)
     target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/${dir}/src)
@@ -96,7 +115,7 @@ function(strata_test name)
     add_dependencies(${name} ${A_NEEDS})
   endif()
 
-  set(check NEEDS ${name} COMMAND $<TARGET_FILE:${name}>)
+  set(check NEEDS ${name} ${A_NEEDS} COMMAND $<TARGET_FILE:${name}>)
   foreach(setting LABEL LAYER TIMEOUT)
     if(A_${setting})
       list(PREPEND check ${setting} ${A_${setting}})
@@ -111,7 +130,7 @@ function(strata_test name)
     strata_check(${name} ${check})
     return()
   endif()
-  target_link_libraries(${name} PRIVATE PkgConfig::CRITERION)
+  target_link_libraries(${name} PRIVATE PkgConfig::CRITERION no_libgit2)
 
   if(A_SEEDED STREQUAL "*")
     strata_cases(${name} "*" SLOW ${check})

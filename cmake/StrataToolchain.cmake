@@ -3,10 +3,17 @@ set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_CXX_STANDARD 17)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g")
-set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O1 -g")
-set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g")
+foreach(language C CXX)
+  set(CMAKE_${language}_FLAGS_RELEASE "-O2 -g")
+  set(CMAKE_${language}_FLAGS_RELWITHDEBINFO "-O1 -g1") # Backtraces need only lines. Variables and types are slow to compile and to link.
+  set(CMAKE_${language}_FLAGS_DEBUG "-Og -g")
+  # CMake's rule starts three programs, and plain ar loads each linker plugin of the host, such as all of LLVM.
+  if(CMAKE_${language}_COMPILER_AR)
+    set(CMAKE_${language}_CREATE_STATIC_LIBRARY "rm -f <TARGET> && \"${CMAKE_${language}_COMPILER_AR}\" qcs <TARGET> <OBJECTS>")
+  endif()
+endforeach()
+# This option is for code that takes longer to optimize than to run. A sanitized build needs the optimizer, to leave out checks.
+set(STRATA_UNOPTIMIZED $<$<AND:$<CONFIG:RelWithDebInfo>,$<NOT:$<BOOL:${STRATA_SANITIZE}>>>:-O0>)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 add_compile_definitions(_GNU_SOURCE)
@@ -19,6 +26,9 @@ add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LAN
                     $<$<COMPILE_LANGUAGE:C>:-Wvla>)
 # gcc guesses at what snprintf's arguments may be; every truncation here is meant or bounded.
 add_compile_options($<$<C_COMPILER_ID:GNU>:-Wno-format-truncation> $<$<C_COMPILER_ID:GNU>:-Wno-restrict>)
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
+  add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wno-unterminated-string-initialization>) # The magic numbers of formats have no NUL.
+endif()
 if(CMAKE_C_COMPILER_ID MATCHES Clang)
   add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wthread-safety>)
   # It warns of deprecated fields in generated initializers, and of long texts in tables.
@@ -28,7 +38,6 @@ else()
 endif()
 if(STRATA_SANITIZE STREQUAL "address")
   add_compile_options(-fsanitize=address,undefined,float-cast-overflow,pointer-compare,pointer-subtract -fno-sanitize-recover=all)
-  add_compile_options(-g1) # Reports need only line numbers, and the rest is slow to build.
   # Only clang reports NULL + 0, which empty byte strings compute.
   add_compile_options($<$<C_COMPILER_ID:Clang>:-fno-sanitize=pointer-overflow>)
   add_link_options(-fsanitize=address,undefined)
@@ -78,6 +87,11 @@ pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc)
 unset(ENV{PKG_CONFIG_MAXIMUM_TRAVERSE_DEPTH})
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ABSL REQUIRED IMPORTED_TARGET absl_synchronization)
+# CMake would read each of these thirty libraries once for each program, unless they are given by name.
+foreach(module GRPC ABSL)
+  set_target_properties(PkgConfig::${module} PROPERTIES INTERFACE_LINK_LIBRARIES "${${module}_LIBRARIES}"
+                        INTERFACE_LINK_DIRECTORIES "${${module}_LIBRARY_DIRS}")
+endforeach()
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CRITERION IMPORTED_TARGET criterion) # only tests need it
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)

@@ -64,7 +64,7 @@ script(async () => {
     repeated: /^strata (ps|names|logs) /,
   });
   try {
-    for (const name of [...LAYERS, 'cmake', 'tools/protoc-gen-strata', 'tests/support', 'CMakeLists.txt', 'CMakePresets.json'])
+    for (const name of [...LAYERS, 'cmake', 'tools/protoc-gen-strata', 'tests/support', 'packages/programs.txt', 'CMakeLists.txt', 'CMakePresets.json'])
       fs.cpSync(path.join(__dirname, '../..', name), `${checkout}/${name}`, { recursive: true });
     await shell.follow('internals/new-service.md');
     await namesCheck(shell, checkout);
