@@ -8,5 +8,6 @@ if(TARGET strata AND TARGET queryserver)
   set(upgrade ${CMAKE_SOURCE_DIR}/tests/clients/upgrade/released --secured ${CMAKE_BINARY_DIR})
   strata_check(fleet_upgrade COMMAND ${upgrade} LABEL client SLOW TIMEOUT 2400)
   strata_check(fleet_upgrade_zones COMMAND env ZONES=1 ${upgrade} LABEL client SLOW TIMEOUT 2400)
+  set_tests_properties(fleet_upgrade fleet_upgrade_zones PROPERTIES FIXTURES_REQUIRED released)
   strata_check(fleet_read_only COMMAND node ${CMAKE_CURRENT_LIST_DIR}/read_only.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 600) # on loopback
 endif()

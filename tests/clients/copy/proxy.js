@@ -22,7 +22,8 @@ async function proxyStart(asked) {
 }
 
 module.exports = async (from, to) => {
-  const asked = new Set(), proxy = await proxyStart(asked), source = await standIn(from), { flags } = source;
+  const source = await standIn(from), { flags } = source;
+  let proxy = await proxyStart(new Set());
   async function copy(code, names, password = encodeURIComponent(PASSWORD)) {
     source.flags = { ...flags };
     for (const [flag, name] of Object.entries(names)) source.flags[flag] = flags[flag].replace('127.0.0.1', name);
@@ -40,7 +41,8 @@ module.exports = async (from, to) => {
   });
   await check("Google's three hosts are reached through the proxy, and the cluster directly", async () => {
     const names = { '-admin': 'admin.stand-in.test', '': 'data.stand-in.test', '-token-url': 'token.stand-in.test' };
-    asked.clear();
+    const asked = new Set();
+    proxy = await proxyStart(asked); // The first proxy may still get a request that an earlier copy sent before its end.
     assert.match(await copy(0, names), /1 entity written/);
     assert.deepStrictEqual([...asked].sort(), Object.values(names));
   });

@@ -10,4 +10,8 @@ if(TARGET strata AND TARGET queryserver)
     LABEL client SLOW TIMEOUT 600)
   strata_check(client_upgrade_released COMMAND ${clients}/upgrade/released ${CMAKE_BINARY_DIR}
     LABEL client SLOW TIMEOUT 2400)
+  # The tests that upgrade from the release would otherwise hold their slots while it compiles.
+  strata_check(released_packages COMMAND ${clients}/upgrade/released --only-build ${CMAKE_BINARY_DIR} SLOW TIMEOUT 2400)
+  set_tests_properties(released_packages PROPERTIES FIXTURES_SETUP released)
+  set_tests_properties(client_upgrade_released PROPERTIES FIXTURES_REQUIRED released)
 endif()

@@ -23,5 +23,5 @@ endif()
 if(TARGET clustermaster AND "bench" IN_LIST STRATA_LAYERS)
   strata_check(process_clu_machines COMMAND $<TARGET_FILE:bench_machines> 160
     --reports-per-second 160 --machine-dead-after 1500ms --moves-per-second 1000 --snapshot-bytes 64KiB
-    LABEL process SLOW TIMEOUT 300)
+    LABEL process SLOW WAITS TIMEOUT 300)
 endif()

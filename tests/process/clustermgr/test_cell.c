@@ -157,7 +157,7 @@ static bool healthy(size_t wanted)
         double end_ = now() + (seconds);                                                 \
         bool held_ = false;                                                              \
         while (!(held_ = (condition)) && now() < end_)                                   \
-            usleep(20000);                                                               \
+            usleep(100000);                                                              \
         if (!held_)                                                                      \
             STRATA("status");                                                            \
         cr_assert(held_, "not within %d s: " #condition "\n%s", (int)(seconds), output); \
@@ -166,11 +166,8 @@ static bool healthy(size_t wanted)
 /* The pid of the agent or master of a machine. */
 static int daemon_pid(const char *role, const char *machine)
 {
-    sh("for p in /proc/[0-9]*; do e=$(tr '\\0' ' ' < $p/environ 2>/dev/null) || continue; case "
-       "\"$e\" in *STRATA_CELL_DIR=%s\\ *) ;; "
-       "*) continue;; esac; case \"$e\" in *STRATA_TASK=*) continue;; esac; case \"$e\" in "
-       "*STRATA_ROLE=%s\\ *) ;; *) continue;; esac; "
-       "case \"$e\" in *STRATA_MACHINE=%s\\ *) echo ${p#/proc/};; esac; done 2>/dev/null",
+    sh("grep -slzxF STRATA_CELL_DIR=%s /proc/[0-9]*/environ | xargs -r grep -sLz ^STRATA_TASK= | "
+       "xargs -r grep -slzxF STRATA_ROLE=%s | xargs -r grep -slzxF STRATA_MACHINE=%s | cut -d/ -f3",
        dir, role, machine);
     return atoi(output);
 }

@@ -10,5 +10,5 @@ endif()
 # A whole cell on one.
 if(TARGET clustermaster AND TARGET strata AND TARGET clu_echo)
   strata_check(process_cell_on_etcd COMMAND ${CMAKE_CURRENT_LIST_DIR}/cell_on_etcd.sh ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
-    LABEL process SLOW TIMEOUT 300)
+    LABEL process SLOW WAITS TIMEOUT 300)
 endif()

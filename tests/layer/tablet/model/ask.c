@@ -65,9 +65,11 @@ void *ask_parse(const char *method, const char *text, struct base_arena *arena)
 {
     struct base_buf json = { 0 };
     ProtobufCMessage *request;
-    for (const char *at = text; *at; at++) {
-        if (*at == '<') {
-            size_t len = strcspn(at + 1, ">");
+    for (const char *at = text, *end = text + strlen(text); at < end; at++) {
+        if (*at == '<') { /* ASan would make each call of strchr read all the remaining text. */
+            const char *close = memchr(at, '>', (size_t)(end - at));
+            BASE_ASSERT(close);
+            size_t len = (size_t)(close - at) - 1;
             put_bytes(&json, base_bytes(at + 1, len));
             at += len + 1;
         } else if (*at != ',' || !strchr("]}", at[1])) { /* a list may end with a comma */

@@ -249,6 +249,7 @@ struct caller {
     enum base_code code;
     char text[200];
     bool ended, critical;
+    ch_time deadline;
 };
 
 static void call_waiting(void *arg)
@@ -260,7 +261,8 @@ static void call_waiting(void *arg)
     EchoRequest request;
     void *reply = NULL;
     strata__test__v1__echo_request__init(&request);
-    struct ch_call_options options = { .no_retry = true, .critical = caller->critical };
+    struct ch_call_options options = { caller->deadline, .no_retry = true,
+                                       .critical = caller->critical };
     struct base_status status =
         ch_client_call(t->client, ECHO_METHOD(ACT), &request, &options, &arena, &reply);
     caller->code = status.code;
@@ -289,7 +291,8 @@ RPC_TEST(overload_is_shed)
     ch_gate_init(&gate, t->env, "callers");
     t->held = true; /* what runs goes on until all others have their answer */
     for (int i = 0; i < CALLERS; i++) {
-        callers[i] = (struct caller){ .t = t };
+        /* A queued call is shed when half of its time has passed. */
+        callers[i] = (struct caller){ .t = t, .deadline = ch_in(t->env, 16 * CH_S) };
         OK(ch_gate_spawn(&gate, "caller", call_waiting, &callers[i]));
     }
     while (count_ended(callers, CALLERS) < CALLERS - 4)
