@@ -47,6 +47,11 @@ new-node no-undef
 new.tsx no-explicit-any
 CASES
 
+plant new.c
+"$lint" "$build" HEAD -- clean.c moved.c >/dev/null || fail "a file that is not chosen is checked, or an old one that is"
+"$lint" "$build" HEAD -- new.c >/dev/null 2>&1 && fail "a chosen file is not checked"
+rm new.c
+
 printf 'int share(int n);\nint share(int n)\n{\n    return n ? 0 : 1 / n;\n}\n' >path.c
 STRATA_ANALYZER=OFF "$lint" "$build" HEAD || fail "the path analysis is not left out"
 STRATA_ANALYZER=ON "$lint" "$build" HEAD >/dev/null 2>&1 && fail "a pass without the path analysis counts as one with it"
