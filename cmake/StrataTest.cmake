@@ -22,7 +22,7 @@ endif()
 #   BENCH   a benchmark's smoke test, which CI leaves to `.ci/run --full`
 #   WAITS   a test with real daemons whose CPU time is at most about a quarter of its duration
 #
-# `./dev test` gives ctest nine slots for two cores. A test with real daemons takes three, and starts
+# `./dev test` gives ctest eleven slots for two cores. A test with real daemons takes four, and starts
 # early. One that waits takes one, and any other two. So two cores run two busy clusters, a waiting one
 # and one further test. Simulations have no deadlines in real time, so they run at a lower priority, on
 # the CPU that the clusters leave.
@@ -47,7 +47,7 @@ function(strata_check name)
   elseif(A_WAITS)
     set(slots 1)
   elseif(label MATCHES "process|client")
-    set(slots 3)
+    set(slots 4)
   endif()
   if(CMAKE_CROSSCOMPILING) # It runs under qemu.
     math(EXPR timeout "${timeout} * 4")
@@ -55,7 +55,7 @@ function(strata_check name)
   if(STRATA_SANITIZE) # A report in any process fails the test. Programs run about four times as long.
     list(PREPEND A_COMMAND ${CMAKE_SOURCE_DIR}/tests/support/sanitized)
     math(EXPR timeout "${timeout} * 4")
-    set(slots 4)
+    set(slots 5)
   endif()
   if(A_SLOW AND label MATCHES "process|client" AND TARGET strata)
     list(APPEND A_NEEDS programs)
