@@ -63,8 +63,8 @@ endif()
 
 find_program(CCACHE ccache)
 if(CCACHE)
-  # No object names the directory of its checkout, so all clones share the cache. A debugger finds
-  # the sources from the top of the checkout.
+  # No object names its build directory, so all clones share the cache. A debugger finds the sources
+  # from the top of the checkout. With ccache 4.7, an object names those of the clone that compiled it.
   file(RELATIVE_PATH build_from_top ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   string(APPEND CMAKE_C_FLAGS " \"-fdebug-prefix-map=${CMAKE_BINARY_DIR}=${build_from_top}\"")
   string(APPEND CMAKE_CXX_FLAGS " \"-fdebug-prefix-map=${CMAKE_BINARY_DIR}=${build_from_top}\"")
