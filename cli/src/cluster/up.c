@@ -46,6 +46,7 @@ struct up {
     int wanted_ports[CLI_FRONTS];     /* 0: not given; PORT_ANY */
     int chosen_ports[CLI_FRONTS + 3]; /* nobody listens there yet, so they still look free */
     size_t chosen_count;
+    struct ch_file *ports_lock; /* It is NULL unless this command holds cli_ports_lock. */
     const char *jobs_dir;
     const char *size; /* the settings for --cpu and --memory; NULL: neither is given */
     const struct cli_args *web_access; /* NULL: it has neither of CLI_WEB_ACCESS_FLAGS */
@@ -170,9 +171,9 @@ static int ports_take(struct up *up, const char *const *hosts, size_t count, int
 /* Chooses *port. A taken default port is replaced; one that was asked for by number is not.
  * PORT_ANY keeps the port that the cell had, while it is free, so that earlier clients still find
  * it. */
-static struct base_status port_plan(struct up *up, const char *what, int asked,
-                                    const char *const *hosts, size_t host_count, int beside,
-                                    int *port)
+static CH_WAITS struct base_status port_plan(struct up *up, const char *what, int asked,
+                                             const char *const *hosts, size_t host_count,
+                                             int beside, int *port)
 {
     bool any = asked == PORT_ANY;
     bool had_ports = up->cli->cell_there && !*up->cli->cell.first_zone;
@@ -191,7 +192,7 @@ static struct base_status port_plan(struct up *up, const char *what, int asked,
             BASE_FAILED_PRECONDITION,
             "port %d for %s is taken by another process; free it, or name another", asked, what);
     for (int tries = 0; tries < PORT_TRIES; tries++) {
-        *port = cli_port_any(hosts[0]);
+        *port = cli_port_any(hosts[0], up->ports_lock);
         if (*port && !ports_take(up, hosts, host_count, *port, beside))
             break;
         *port = 0;
@@ -206,7 +207,7 @@ static struct base_status port_plan(struct up *up, const char *what, int asked,
 /* The members of a group know each other by their addresses, so a founded one keeps its port. A new
  * cell therefore takes a port of its own, and not the one that a stopped cell may need again.
  * The agents of a secured cluster listen at the ports on both sides of it. */
-static struct base_status master_port_plan(struct up *up)
+static CH_WAITS struct base_status master_port_plan(struct up *up)
 {
     struct cli *cli = up->cli;
     bool fixed = cli->cell.founded && cli->cell.master_count > 1 && !*cli->cell.state;
@@ -441,10 +442,9 @@ static CH_WAITS struct base_status fleet_begin(struct up *up)
 static CH_WAITS struct base_status up_steps(struct up *up)
 {
     struct base_status status = cli_up_jobs_load(up->cli, up->jobs_dir, &up->jobs);
-    struct ch_file *ports = NULL;
 
     if (!base_failed(status) && !cli_init_alive(up->cli, NULL))
-        ports = cli_ports_lock(up->cli);
+        up->ports_lock = cli_ports_lock(up->cli);
     if (!base_failed(status) && !cli_init_alive(up->cli, NULL) && !cli_is_fleet(up->cli))
         status = cli_old_directories_restore(up->cli);
     if (!base_failed(status))
@@ -455,8 +455,9 @@ static CH_WAITS struct base_status up_steps(struct up *up)
         status = machines_start(up);
     if (!base_failed(status))
         status = machines_wait(up);
-    if (ports)
-        ch_file_close(ports);
+    if (up->ports_lock)
+        ch_file_close(up->ports_lock);
+    up->ports_lock = NULL;
     if (!base_failed(status))
         status = cli_is_fleet(up->cli) ? fleet_begin(up) : jobs_submit(up);
     if (!base_failed(status) && !cli_is_fleet(up->cli))

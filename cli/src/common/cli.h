@@ -221,9 +221,10 @@ struct base_status cli_port_allowed(int port) BASE_MUST_CHECK;
 struct base_status cli_host_allowed(const char *host) BASE_MUST_CHECK;
 bool cli_is_loopback(const char *host);
 bool cli_port_free(const char *host, int port);
-int cli_port_any(const char *host); /* a free one; 0: none */
-/* Held from the choice of ports until they are bound, by one cell of this user at a time. NULL:
- * could not be taken; go on without it. */
+/* Returns a free port that no cell has chosen lately, or 0. The lock is that of cli_ports_lock. */
+int cli_port_any(const char *host, struct ch_file *lock) CH_WAITS;
+/* Held from the choice of ports until the clustermasters listen, by one cell of this user at a
+ * time. NULL: could not be taken; go on without it. */
 struct ch_file *cli_ports_lock(struct cli *cli) CH_WAITS;
 /* Waits some seconds for the lock of a file, which is made when missing. NULL: not taken. */
 struct ch_file *cli_file_lock(struct cli *cli, const char *path) CH_WAITS;

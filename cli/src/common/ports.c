@@ -1,8 +1,11 @@
 /* ports.c: finds free TCP ports for a cell that starts. Another program may still take one first.
  * Cells that start at the same time choose and bind one after the other (cli_ports_lock), because
- * clustermasters of two cells at one port would take each other for members. The lock of a
- * cluster's directory is here too. */
+ * clustermasters of two cells at one port would take each other for members. A cell's other ports
+ * look free until its tasks have started, and whenever it is down, so the lock's file records the
+ * last port that was chosen, and the next cell goes on behind it. The lock of a cluster's directory
+ * is here too. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,6 +16,9 @@
 enum { LOCK_MS = 10000, LOOK_MS = 20, TRIES = 50 };
 /* Below the ports that the kernel hands out by itself: any new connection may take one of those. */
 enum { ANY_FIRST = 10000, ANY_COUNT = 7000 };
+/* The agents of a secured cluster also take the ports on both sides of the clustermaster's. */
+enum { ANY_STEP = 3 };
+enum { RECORD_BYTES = 6 }; /* The record of the last port is five digits and a newline. */
 
 /* Listens as a server would, and frees the port again. Returns 0 or an errno. */
 static int bind_try(const char *host, int port)
@@ -66,12 +72,35 @@ bool cli_port_free(const char *host, int port)
     return bind_try(host, port) == 0;
 }
 
-int cli_port_any(const char *host)
+/* Returns the port behind the one that the file records, and records it instead. The port is a
+ * random one if there is no record yet, or if the record cannot be kept. */
+static CH_WAITS int port_next(struct ch_file *lock)
+{
+    int any = ANY_FIRST + (int)arc4random_uniform(ANY_COUNT);
+    char record[RECORD_BYTES + 2] = "", *end;
+    size_t got = 0;
+
+    if (!lock || base_status_drop(ch_file_read(lock, 0, record, RECORD_BYTES + 1, &got)) != BASE_OK)
+        return any;
+    long last = strtol(record, &end, 10) - ANY_FIRST;
+
+    /* Other users can write to the directory, so a file with any other content is left alone. */
+    if (got > 0 && (got != RECORD_BYTES || strcmp(end, "\n") != 0 || last < 0 || last >= ANY_COUNT))
+        return any;
+    int port = got > 0 ? ANY_FIRST + (int)(last + ANY_STEP) % ANY_COUNT : any;
+
+    snprintf(record, sizeof(record), "%d\n", port);
+    struct base_bytes bytes = base_bytes_str(record);
+
+    return base_status_drop(ch_file_write(lock, 0, &bytes, 1, false)) == BASE_OK ? port : any;
+}
+
+int cli_port_any(const char *host, struct ch_file *lock)
 {
     int port = 0, err = EADDRINUSE;
 
     for (int tries = 0; tries < TRIES && err == EADDRINUSE; tries++) {
-        port = ANY_FIRST + (int)arc4random_uniform(ANY_COUNT);
+        port = port_next(lock);
         err = bind_try(host, port);
     }
     return err ? 0 : port;

@@ -44,7 +44,7 @@ static CH_WAITS int console_show(struct cli *cli, const struct cli_args *args)
                                      .read_only =
                                          cli_has(args, "--read-only") || cli_is_viewer(cli) };
     struct ch_http_handler handler = console_server_handler(&server);
-    const char *host = cli_port_any("127.0.0.1") ? "127.0.0.1" : "[::1]";
+    const char *host = cli_port_free("127.0.0.1", 0) ? "127.0.0.1" : "[::1]";
     struct base_status status = ch_http_start(
         cli->env, base_arena_printf(&cli->arena, "%s:%d", host, port), &handler, &http);
 

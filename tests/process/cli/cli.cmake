@@ -5,7 +5,7 @@ if(TARGET strata AND TARGET clustermaster)
     strata_check(process_cli_${name} COMMAND ${CMAKE_CURRENT_LIST_DIR}/${name}.sh $<TARGET_FILE:strata> $<TARGET_FILE:zone_ask>
       NEEDS programs zone_ask LABEL process TIMEOUT 300 ${ARGN})
   endfunction()
-  foreach(name usage data keys initial_data)
+  foreach(name usage free_ports data keys initial_data)
     cli_script(${name})
   endforeach()
   foreach(name zones zone_remove zone_replace full machines import import_formats same_path paths)
