@@ -1,6 +1,8 @@
 // check.js: what the scripts share. It counts and names what is checked. The last line of a script is "N passed, N failed".
 const assert = require('assert');
 const { execFile, execFileSync } = require('child_process');
+const { once } = require('events');
+const net = require('net');
 const { setTimeout: sleep } = require('timers/promises');
 const { promisify } = require('util');
 let passed = 0, failed = 0;
@@ -51,8 +53,18 @@ async function until(what, holds = what) {
     assert(Date.now() < end, `never true: ${what}`);
   }
 }
+// A port of 127.0.0.1 for a server that takes long to start. A connection to it is left in TIME_WAIT, so for a minute
+// the kernel gives it to no other test. That is no obstacle to a server that sets SO_REUSEADDR.
+async function reservePort() {
+  const server = net.createServer(socket => socket.end()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address();
+  await once(net.connect(port, '127.0.0.1').resume(), 'close');
+  await once(server.close(), 'close');
+  return port;
+}
 const range = count => Array.from({ length: count }, (_, i) => i);
 // Both return the command's output. The script's clients go on during the first, and stand still during the second.
 const strata = async (...args) => (await promisify(execFile)(process.env.STRATA, args)).stdout;
 const strataSync = (...args) => execFileSync(process.env.STRATA, args, { encoding: 'utf8' });
-module.exports = { assert, check, finish, parallel, range, refuses, script, sleep, strata, strataSync, until };
+module.exports = { assert, check, finish, parallel, range, refuses, reservePort, script, sleep, strata, strataSync, until };

@@ -51,17 +51,19 @@ static inline void program_signal(pid_t *pid, int signal)
     *pid = 0;
 }
 
-/* A port that nobody has now at 127.0.0.`host`. */
-static inline int port_unused(int host)
+/* A port at 127.0.0.`host` for a server that starts later, or starts again. A socket stays bound to
+ * it until this process ends, so that the kernel gives it to no other test. The socket does not
+ * listen, so it is no obstacle to a server that sets SO_REUSEADDR. */
+static inline int port_reserve(int host)
 {
     struct sockaddr_in at = { .sin_family = AF_INET,
                               .sin_addr.s_addr = htonl(INADDR_LOOPBACK - 1 + (in_addr_t)host) };
     socklen_t len = sizeof(at);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (bind(fd, (struct sockaddr *)&at, len) != 0 ||
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) != 0 ||
         getsockname(fd, (struct sockaddr *)&at, &len) != 0)
         abort();
-    close(fd);
     return ntohs(at.sin_port);
 }
 

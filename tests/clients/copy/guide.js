@@ -2,11 +2,9 @@
 // They must print what the page shows, apart from times and generated names.
 // Only the addresses differ from the page, and the emulators get no key.   guide.js STRATA
 const { spawnSync } = require('child_process');
-const { once } = require('events');
 const fs = require('fs');
-const net = require('net');
 const path = require('path');
-const { assert, check, range, script } = require('../check');
+const { assert, check, range, reservePort, script } = require('../check');
 const { sectionsOf, stepsOf } = require('../transcript');
 
 const GOOGLE = process.env.GOOGLE_EMULATORS ?? '/usr/lib/google-cloud-sdk/platform';
@@ -18,10 +16,7 @@ if (!fs.existsSync(JAR) || !fs.existsSync(BIGTABLE) || spawnSync('java', ['-vers
 const { cluster, commit, copier, instanceOf, keyOf, mutate, program, setCell, side, start, tableOf, timeOf, upsert } = require('./sides');
 
 async function emulator(argv) {
-  const server = net.createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address();
-  await once(server.close(), 'close');
+  const port = await reservePort();
   await start(argv(port)).says(/running/);
   return `127.0.0.1:${port}`;
 }

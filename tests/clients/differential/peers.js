@@ -1,12 +1,11 @@
 // peers.js: starts Strata's emulator and Google's two Datastore emulators on loopback, and calls them by gRPC and by REST.
 const { spawn, spawnSync } = require('child_process');
 const fs = require('fs');
-const net = require('net');
 const os = require('os');
 const path = require('path');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
-const { until } = require('../check');
+const { reservePort, until } = require('../check');
 
 const HOST = '127.0.0.1', GOOGLE = process.env.GOOGLE_EMULATORS ?? '/usr/lib/google-cloud-sdk/platform';
 const JARS = [`${GOOGLE}/cloud-datastore-emulator/CloudDatastore.jar`, `${GOOGLE}/cloud-firestore-emulator/cloud-firestore-emulator.jar`];
@@ -15,16 +14,9 @@ const Datastore = grpc.makeGenericClientConstructor(loader.loadSync('google/data
 
 const installed = () => JARS.every(jar => fs.existsSync(jar)) && !spawnSync('java', ['-version']).error;
 
-const freePort = () => new Promise(resolve => {
-  const server = net.createServer().listen(0, HOST, () => {
-    const { port } = server.address();
-    server.close(() => resolve(port));
-  });
-});
-
 // Both calls give the reply, or { refused: CODE, why }.
 async function start(argv, directory) {
-  const port = await freePort(), url = `http://${HOST}:${port}`, [program, ...args] = argv(port);
+  const port = await reservePort(), url = `http://${HOST}:${port}`, [program, ...args] = argv(port);
   const child = spawn(program, args, { cwd: directory, stdio: 'ignore', env: { ...process.env, TMPDIR: directory } });
   const ended = new Promise(resolve => child.on('exit', resolve));
   process.on('exit', () => child.kill());

@@ -21,7 +21,8 @@ static struct {
 static void choose_addresses(void)
 {
     for (int i = 0; i < MASTERS; i++) {
-        snprintf(cell.listen[i], sizeof cell.listen[i], "127.0.0.%d:%d", i + 1, port_unused(i + 1));
+        snprintf(cell.listen[i], sizeof cell.listen[i], "127.0.0.%d:%d", i + 1,
+                 port_reserve(i + 1));
         snprintf(cell.masters + strlen(cell.masters), sizeof cell.masters - strlen(cell.masters),
                  "%s%s", i ? "," : "", cell.listen[i]);
     }

@@ -223,9 +223,9 @@ int main(int argc, char **argv)
         printf("skipped: there is no %s\n", EMULATOR);
         return NOT_INSTALLED;
     }
-    snprintf(at.names, sizeof(at.names), "127.0.0.1:%d", port_unused(1));
-    snprintf(at.server, sizeof(at.server), "127.0.0.1:%d", port_unused(1));
-    snprintf(at.tablet, sizeof(at.tablet), "127.0.0.1:%d", port_unused(1));
+    snprintf(at.names, sizeof(at.names), "127.0.0.1:%d", port_reserve(1));
+    snprintf(at.server, sizeof(at.server), "127.0.0.1:%d", port_reserve(1));
+    snprintf(at.tablet, sizeof(at.tablet), "127.0.0.1:%d", port_reserve(1));
     CHECK(mkdtemp(dir));
     bank = mmap(NULL, sizeof(*bank), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(bank != MAP_FAILED);

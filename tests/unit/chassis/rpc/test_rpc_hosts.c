@@ -99,14 +99,20 @@ RPC_TEST_REAL(a_name_is_reached_at_its_second_address_and_without_a_proxy)
 
 /* A listener that accepts nothing is as silent as a firewall. A client that tries the addresses in
  * turn always closes its connection to this one before it gets a reply from the next. */
-static CH_WAITS bool is_answered_meanwhile(struct echo *t, const char *port)
+static CH_WAITS bool is_answered_meanwhile(struct echo *t)
 {
-    struct ch_net_addresses first;
+    struct ch_net_addresses both;
     struct ch_net_sockets silent = { 0 };
     struct base_status status;
 
-    OK(ch_net_resolve(base_arena_printf(&t->arena, "127.0.0.2%s", port), &first));
-    cr_assert(ch_net_bind(&first, &silent) == 0 && ch_net_listen(&silent) == 0);
+    /* A port that is free at one address may be taken at the other, so it is chosen for both. */
+    OK(ch_net_resolve("unix1.test:0", &both));
+    cr_assert(ch_net_bind(&both, &silent) == 0 && ch_net_listen(&silent) == 0 && silent.count == 2);
+    union ch_net_address second = ch_net_bound_address(silent.fds[1]);
+    const char *port = base_arena_printf(&t->arena, ":%d", ch_net_port(&second));
+
+    close(silent.fds[--silent.count]);
+    front_start(t, "127.0.0.3", port);
     t->client = ch_client_new(t->env, base_arena_printf(&t->arena, "unix1.test%s", port), NULL);
     echo_call(t, ECHO_METHOD(SAY), echo_request(t, "a"), NULL, &status);
     struct pollfd closed = { accept4(silent.fds[0], NULL, NULL, SOCK_CLOEXEC), POLLRDHUP };
@@ -117,14 +123,13 @@ static CH_WAITS bool is_answered_meanwhile(struct echo *t, const char *port)
     t->client = NULL;
     close(closed.fd);
     ch_net_close(&silent);
+    echo_stop_server(t, 0);
     return meanwhile;
 }
 
 RPC_TEST_REAL(a_silent_address_delays_no_call)
 {
-    const char *port = front_start(t, "127.0.0.3", ":0");
-
-    for (int tries = 1; !is_answered_meanwhile(t, port); tries++) /* the host may be busy */
+    for (int tries = 1; !is_answered_meanwhile(t); tries++) /* the host may be busy */
         cr_assert_lt(tries, 5);
 }
 
