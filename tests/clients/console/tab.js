@@ -47,7 +47,9 @@ async function audit() {
   for (const [colorScheme, width, rules] of [['dark', 360, ['color-contrast']], ['light', 1360, ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa']]]) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 860 });
-    await page.waitForFunction(scheme => document.documentElement.dataset.mantineColorScheme === scheme && !document.getAnimations().length, colorScheme);
+    // Chromium may go on listing a finished transition of a field that is folded away.
+    await page.waitForFunction(scheme => document.documentElement.dataset.mantineColorScheme === scheme &&
+      document.getAnimations().every(({ playState }) => playState === 'finished'), colorScheme);
     const found = await page.evaluate(violations, rules);
     assert(!found, `${colorScheme}: ${found}`);
     assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page scrolls sideways');
