@@ -3,7 +3,7 @@ const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const { assert, check, finish } = require('../check');
 const checkBigtable = require('./bigtable');
-const { address, open, visit, close, strata } = require('./browser');
+const { address, open, visit, close, rest, strata } = require('./browser');
 const checkContention = require('./contention');
 const checkDataOnly = require('./data_only');
 const checkEntities = require('./entities');
@@ -155,6 +155,8 @@ async function figures() {
     await audit();
   });
   await at('/performance/heat', 'the heat map shows the hot key, and contended keys are named', async () => {
+    // A key is hot from a fortieth of all uses on. These include the sample's 4,000 writes, which the slow load needs a minute to match.
+    for (let i = 0; i < 600; i++) await rest('shop', 'lookup', { keys: [{ path: [{ kind: 'Product', id: 42 }] }] });
     await shows('Hottest keys', 'Product/42');
     await panel('Keys over time').locator('b', { hasText: 'Product/42' }).waitFor();
     await checkContention(shows);
