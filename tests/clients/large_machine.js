@@ -1,5 +1,6 @@
 // A machine that declares 32 cores and 64 GiB runs four queryservers and four tabletservers behind its two client ports. Connections must
-// spread over them, and the end of one task must cost the clients of the others no call. The clients here never repeat a call.
+// spread over them, and the end of one task must cost the clients of the others no call, except a write that was being forwarded
+// to a killed tabletserver. The clients here never repeat a call.
 const { once } = require('events');
 const fs = require('fs');
 const path = require('path');
@@ -53,12 +54,15 @@ async function connect(job) {
 const close = connections => Promise.all(connections.map(one => one.client.close()));
 
 // Writes on each connection during `work`, and a few times more. Returns the number of calls, and the failures.
-async function underLoad(connections, work) {
+// The first failure of each connection does not count if it matches `excused`.
+async function underLoad(connections, work, excused) {
   const failures = [];
   let calls = 0, over = false;
   const writers = connections.map(async ({ write, task }) => {
+    const own = [];
     for (let after = 0; after < 5; after += over, calls++, await sleep(50))
-      await write().catch(error => failures.push(`${task.name}: ${error.message}`));
+      await write().catch(error => own.push(`${task.name}: ${error.message}`));
+    failures.push(...own.slice(own.length && excused?.test(own[0]) ? 1 : 0));
   });
   await work().finally(() => over = true);
   await Promise.all(writers);
@@ -87,11 +91,13 @@ async function main() {
     for (const signal of ['SIGKILL', 'SIGTERM'])
       await check(`${signal} to a ${job} fails no call at the others`, async () => {
         const connections = await connect(job), victim = connections[0].task;
+        // A tabletserver cannot know whether the killed owner of a row has applied a write that it forwarded, so it must not repeat it.
+        const excused = job === 'tabletserver' && signal === 'SIGKILL' ? /: 14 UNAVAILABLE: .* may have been written/ : undefined;
         const { calls, failures } = await underLoad(connections.filter(one => one.task.pid !== victim.pid), async () => {
           process.kill(victim.pid, signal);
           await until('it runs again', () => tasksOf(job).some(one => one.name === victim.name && one.pid !== victim.pid));
           await healthy();
-        });
+        }, excused);
         await close(connections);
         assert.deepStrictEqual(failures, []);
         return `${calls} calls`;
