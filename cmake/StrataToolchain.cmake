@@ -20,6 +20,8 @@ add_compile_definitions(_GNU_SOURCE)
 option(STRATA_WERROR "Treat the compiler's warnings as errors" OFF)
 add_compile_options(-Wall -Wextra $<$<BOOL:${STRATA_WERROR}>:-Werror> -Wno-unused-parameter -Wno-missing-field-initializers
                     -fno-omit-frame-pointer -fno-strict-aliasing)
+# A large frame could otherwise skip the guard below a fiber's stack, and overwrite the next stack unnoticed.
+add_compile_options(-fstack-clash-protection)
 # The same results on amd64 and arm64. By default, arm64 has an unsigned char, and rounds a * b + c once.
 add_compile_options(-fsigned-char -ffp-contract=off)
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>

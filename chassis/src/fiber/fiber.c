@@ -25,7 +25,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #include "base/sanitizer.h"
 #include "env/env_int.h"
@@ -238,11 +237,8 @@ void ch_gate_stop(struct ch_gate *gate)
 
 /* ---- birth and end ---- */
 
-/* One page, which has 4, 16 or 64 KiB on arm64. */
-static size_t guard_bytes(void)
-{
-    return (size_t)sysconf(_SC_PAGESIZE);
-}
+/* This is the largest page of arm64, and the distance at which gcc probes a large frame there. */
+enum { GUARD_BYTES = 64 * 1024 };
 
 static struct ch_fiber *take_fiber(struct ch_loop *loop)
 {
@@ -254,16 +250,16 @@ static struct ch_fiber *take_fiber(struct ch_loop *loop)
         loop->pooled--;
         return fiber;
     }
-    char *map = mmap(NULL, CH_FIBER_STACK + guard_bytes(), PROT_READ | PROT_WRITE,
+    char *map = mmap(NULL, CH_FIBER_STACK + GUARD_BYTES, PROT_READ | PROT_WRITE,
                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (map == MAP_FAILED)
         return NULL;
-    if (mprotect(map, guard_bytes(), PROT_NONE) != 0) { /* fails beyond vm.max_map_count */
-        munmap(map, CH_FIBER_STACK + guard_bytes());
+    if (mprotect(map, GUARD_BYTES, PROT_NONE) != 0) { /* fails beyond vm.max_map_count */
+        munmap(map, CH_FIBER_STACK + GUARD_BYTES);
         return NULL;
     }
     fiber = base_calloc(1, sizeof(*fiber));
-    fiber->stack = map + guard_bytes();
+    fiber->stack = map + GUARD_BYTES;
     return fiber;
 }
 
@@ -271,7 +267,7 @@ static void free_fiber(struct ch_fiber *fiber)
 {
     fake_stack_free(fiber);
     BASE_UNPOISON(fiber->stack, CH_FIBER_STACK); /* The next mapping may get these addresses. */
-    munmap((char *)fiber->stack - guard_bytes(), CH_FIBER_STACK + guard_bytes());
+    munmap((char *)fiber->stack - GUARD_BYTES, CH_FIBER_STACK + GUARD_BYTES);
     free(fiber);
 }
 

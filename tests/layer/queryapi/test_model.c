@@ -21,6 +21,16 @@ static int pick(struct model_checker *w, int n)
     return model_pick(&w->model, n);
 }
 
+/* The checker is larger than a fiber's stack, where a compound literal of it would be built. */
+static void start_over(struct model_checker *w, struct bed *t, uint64_t seed, uint64_t factor)
+{
+    memset(w, 0, sizeof(*w));
+    w->t = t;
+    w->model.random = seed * factor;
+    snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
+    t->store.seed = seed;
+}
+
 /* ---- writing ---- */
 
 static CH_WAITS void store(struct model_checker *w, int i)
@@ -199,9 +209,7 @@ BED_TEST(random_queries_agree_with_the_model)
 {
     struct model_checker *w = calloc(1, sizeof(*w));
     FOR_SEEDS (seed, 1, ROUNDS) {
-        *w = (struct model_checker){ .t = t, .model = { .random = seed * 77 } };
-        snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
-        t->store.seed = seed;
+        start_over(w, t, seed, 77);
         model_use_inner_keys(seed % 2 == 0);
         if (seed % 2 == 0)
             ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));
@@ -245,9 +253,7 @@ BED_TEST(pages_are_the_same_with_random_indexes)
     ch_cell_level_learn(server->env, BASE_BYTES_LIT("4"));
     bed_second(t);
     FOR_SEEDS (seed, 1, CHANGING_ROUNDS) {
-        *w = (struct model_checker){ .t = t, .model = { .random = seed * 83 } };
-        snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
-        t->store.seed = seed;
+        start_over(w, t, seed, 83);
         composite_pages = joined_pages = 0;
         store_similar(w);
         for (int i = 0; i < CHANGING_QUERIES; i++) {

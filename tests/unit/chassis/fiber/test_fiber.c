@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/sanitizer.h"
 #include "loop_fixture.h"
 #include "ok.h"
 
@@ -323,6 +324,26 @@ Test(fiber, the_guard_page_takes_nothing_from_the_stack)
     cr_assert_eq(f->count, 1u);
     fixture_free(f);
 }
+
+/* A sanitizer would take the signal, and write a report that fails the test. */
+#if !BASE_ASAN && !defined(__SANITIZE_THREAD__)
+static void write_far_below_the_stack(void *arg)
+{
+    CH_FIBER_ENTRY();
+    volatile char large[CH_FIBER_STACK * 3 / 2];
+    large[0] = 1;
+    _exit(large[0]);
+}
+
+/* Linux maps each new stack below the last, so the large frame ends in another fiber's stack. */
+Test(fiber, a_frame_larger_than_the_guard_does_not_reach_past_it, .signal = SIGSEGV)
+{
+    struct fixture *f = fixture_new();
+    for (int i = 0; i < 20; i++)
+        fixture_spawn(f, i == 10 ? write_far_below_the_stack : append, f);
+    fixture_run(f);
+}
+#endif
 
 /* On arm64, the compiler keeps these eight numbers in d8 to d15 during the call. */
 static void keep_doubles(void *arg)
