@@ -1,6 +1,6 @@
 /* chassis/fiber.h: fibers and the gates that own them.
  *
- * A fiber is a function with a small stack of its own (CH_FIBER_STACK bytes and a guard page). It
+ * A fiber is a function with a small stack of its own (CH_FIBER_STACK bytes and a guard). It
  * runs on its env's one loop thread until it waits. Spawning or waking never runs the target at
  * once: it joins the end of the ready queue (FIFO; shuffled from a seed in the simulator).
  *

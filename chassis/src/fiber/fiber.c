@@ -1,12 +1,12 @@
 /* fiber.c: fibers, their stacks and gates. Boost.Context's fcontext switches stacks in 11 ns;
  * swapcontext is 35 times slower, because it makes a system call for the signal mask. A stack is
- * CH_FIBER_STACK bytes of address space with a guard page below. Finished fibers go to a pool, and
+ * CH_FIBER_STACK bytes of address space with a guard below. Finished fibers go to a pool, and
  * only touched pages cost memory.
  *
  * Happy path: ch_fiber_start takes a fiber from the pool and puts it in its gate and the ready
  * ring. ch_fiber_enter jumps to it; it waits by ch_fiber_leave. At its end it jumps out a last
  * time, and the loop puts it back. Failure: no memory for a stack is RESOURCE_EXHAUSTED. A stack
- * overflow hits the guard page and ends the process.
+ * overflow hits the guard and ends the process.
  *
  * Ten traps, against which the rules of docs/internals/fibers.md guard:
  * 1. A wake-up for another reason is taken for the answer, and data is lost.
@@ -18,7 +18,7 @@
  * 6. A timeout leaves work behind that still uses the stack of the fiber that gave up.
  * 7. A part is stopped from inside itself, and waits for itself for ever.
  * 8. An arena is reset while its caller still uses what is in it.
- * 9. Each stack's guard page costs the kernel a mapping; thousands of fibers run out of them.
+ * 9. Each stack's guard costs the kernel a mapping; thousands of fibers run out of them.
  * 10. A fiber swallows its cancellation, or a loop never yields, and the process does not stop. */
 #include "fiber_int.h"
 
