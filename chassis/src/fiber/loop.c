@@ -88,15 +88,28 @@ static bool is_urgent(const struct ch_fiber *fiber)
     return !fiber->context || fiber->context->criticality == CH_CRITICAL;
 }
 
-/* Runs the urgent fibers that wait for the next turn. The others keep their order. */
+/* Runs all urgent fibers, also those of the current turn. The others keep their order. */
 static void run_urgent(struct ch_loop *loop)
 {
+    ch_time until = loop->slice_start + CH__TURN_PART;
     size_t urgent = loop->ready_len; /* the others are moved behind this index */
-    for (size_t i = loop->ready_len; i-- > 0;)
-        if (i < loop->turn_left || !is_urgent(*ready_at(loop, i)))
+    for (size_t i = loop->ready_len; i-- > 0;) {
+        if (!is_urgent(*ready_at(loop, i)))
             ready_swap(loop, i, --urgent);
-    while (urgent-- > 0)
+        else if (i < loop->turn_left)
+            loop->turn_left--;
+    }
+    while (urgent-- > 0) {
+        loop->urgent_only = loop->slice_start >= until;
         ch_fiber_enter(loop, take_ready(loop));
+    }
+    loop->urgent_only = false;
+}
+
+void ch_loop_await_turn(struct ch_loop *loop)
+{
+    if (loop->urgent_only && !is_urgent(loop->current))
+        ch_yield();
 }
 
 /* Lets one fiber that gave way go on, at the end of the ring, when nothing else is ready or it has
@@ -167,10 +180,13 @@ static void run_part(struct ch_loop *loop)
 
 void ch_loop_run_ready(struct ch_loop *loop)
 {
+    bool in_turn = loop->turn_left > 0;
     loop->slice_start = ch_loop_now(loop);
-    if (loop->turn_left > 0 || loop->slice_start < loop->rest_until)
+    if (in_turn || loop->slice_start < loop->rest_until)
         run_urgent(loop);
-    if (loop->slice_start >= loop->rest_until)
+    if (in_turn && loop->turn_left == 0)
+        note_turn(loop);
+    else if (loop->slice_start >= loop->rest_until)
         run_part(loop);
     if (loop->turn_left == 0)
         let_background_in(loop);

@@ -80,6 +80,7 @@ struct ch_loop {
     struct ch_wait_list background; /* fibers that gave way (ch_yield_background) */
     ch_time background_due;         /* then one of them runs, whatever else is ready */
     bool turned;                    /* by ch_loop_run_ready; the simulator has its own way */
+    bool urgent_only;               /* see ch_loop_await_turn */
     size_t turn_left;               /* fibers of this turn, at the head of the ring */
     ch_time turn_began, rest_until;
     ch_time turn_least, delay, delay_since; /* see ch_loop_delay */
@@ -110,6 +111,10 @@ void ch_loop_fibers_text(struct ch_loop *loop, struct base_buf *out);
  * loop for long, the loop *rests*: only they run, for about a round trip. So busy calls cost the
  * process no lease (ADR 0035). */
 void ch_loop_run_ready(struct ch_loop *loop);
+/* A new call counts as urgent until it has read its criticality, and calls this before its work. If
+ * it is not urgent after all, and the urgent fibers have had a CH__TURN_PART, it waits for the next
+ * turn. So a few calls begin at once, but a flood does not hold the loop. */
+void ch_loop_await_turn(struct ch_loop *loop) CH_WAITS;
 /* How long a fiber that becomes ready waits for its turn: the least delay during the last
  * CH__DELAY_OVER. So a burst that passes does not count, but a standing queue does (CoDel, RFC
  * 8289). 0 while idle, and in the simulator. */

@@ -317,6 +317,7 @@ struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http
         status = ch_admission_enter(&server->admission, CH_DEFAULT, CH_NEVER);
     if (!base_failed(status)) {
         ch__party_hold(server, visit->party, 0, visit->bytes);
+        ch_loop_await_turn(server->env->loop);
         return status;
     }
     ch__key_watch_stop(visit->key_watch);

@@ -401,6 +401,7 @@ static CH_WAITS struct base_status run_admitted(struct ch_call *call, void **rep
         ch_admission_enter(&server->admission, context->criticality, context->deadline);
     if (base_failed(status))
         return turned_away(call, status);
+    ch_loop_await_turn(server->env->loop);
     status = run_handler(call, reply);
     ch_admission_leave(&server->admission);
     return status;

@@ -58,6 +58,59 @@ Test(fiber, urgent_fibers_do_not_wait_for_the_end_of_a_long_turn)
     fixture_free(f);
 }
 
+Test(fiber, an_urgent_fiber_that_is_ready_when_a_long_turn_begins_does_not_wait_for_its_end)
+{
+    struct fixture *f = fixture_new();
+    struct numbered calls[] = { { f, 4 }, { f, 6 }, { f, 3 }, { f, 7 }, { f, 0 }, { f, 5 } };
+    for (int i = 0; i < 6; i++)
+        fixture_spawn(f, busy, &calls[i]);
+    ch_loop_run_ready(&f->loop);
+    ch_cond_broadcast(&f->cond);
+    ch_loop_run_ready(&f->loop);
+    cr_assert_str_eq(f->trace, "46");
+    ch_loop_run_ready(&f->loop);
+    cr_assert_str_eq(f->trace, "46037");
+    fixture_run(f);
+    cr_assert_str_eq(f->trace, "460375");
+    fixture_free(f);
+}
+
+/* Begins as a call does: it learns its criticality only once it runs. */
+static void new_call(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct numbered *n = arg;
+    ch_context_set(ch_context_new());
+    ch_context_current()->criticality = n->n == 0 ? CH_CRITICAL : CH_DEFAULT;
+    ch_loop_await_turn(&n->f->loop);
+    n->f->now += n->n * CH_MS;
+    n->f->trace[n->f->traced++] = '0' + (char)n->n;
+}
+
+static size_t times_traced(const struct fixture *f, char letter)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < f->traced; i++)
+        count += f->trace[i] == letter;
+    return count;
+}
+
+Test(fiber, a_flood_of_new_calls_is_urgent_for_one_part_only)
+{
+    struct fixture *f = fixture_new();
+    struct numbered costly = { f, 5 }, critical = { f, 0 };
+    for (int i = 0; i < 100; i++)
+        fixture_spawn(f, new_call, i % 50 == 49 ? &critical : &costly);
+    ch_loop_run_ready(&f->loop);
+    cr_assert_str_eq(f->trace, "55");
+    ch_loop_run_ready(&f->loop);
+    cr_assert_eq(times_traced(f, '0'), 2u);
+    cr_assert_eq(times_traced(f, '5'), 4u, "two more ran as urgent fibers");
+    fixture_run(f);
+    cr_assert_eq(times_traced(f, '5'), 98u);
+    fixture_free(f);
+}
+
 Test(fiber, only_urgent_fibers_run_just_after_the_loop_was_held)
 {
     struct fixture *f = fixture_new();
