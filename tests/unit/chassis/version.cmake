@@ -1,4 +1,6 @@
 if(TARGET chassis)
   strata_proto(proto_levels ROOT ${CMAKE_CURRENT_LIST_DIR}/protos PROTOS strata/test/v1/levels.proto)
   strata_test(test_version SOURCES ${CMAKE_CURRENT_LIST_DIR}/services/test_version.c DEPS chassis proto_levels)
+  strata_test(test_levels SOURCES ${CMAKE_CURRENT_LIST_DIR}/services/test_levels.c DEPS chassis_env)
+  target_compile_definitions(test_levels PRIVATE SOURCE_DIR="${CMAKE_SOURCE_DIR}" NEWEST_LEVEL=${STRATA_LEVEL})
 endif()
