@@ -22,7 +22,8 @@ soon() { # 'TEXT' PROGRAM…
 
 mkdir "$dir/jobs"
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
-shows "version $old, feature level 6" status
+level=$(sed -n 's/^set(STRATA_LEVEL \([0-9]*\)).*/\1/p' "$(dirname "$0")/../../../CMakeLists.txt")
+shows "version $old, feature level $level" status
 refuses 'no unfinished upgrade' back
 refuses 'No such file' "$dir/nothing"
 refuses 'has no binaries of Strata' "$0"
@@ -48,7 +49,7 @@ shows 'machine m2 runs 9.1.0' upgrade "$new" --watch 0
 "$strata" machine stop m2 -9
 refuses 'its version is not known' finish
 "$strata" machine start m2
-soon 'clusteragent m2 9.1.0 6 of 90' "$strata" upgrade status
+soon "clusteragent m2 9.1.0 $level of 90" "$strata" upgrade status
 
 shows 'version 9.1.0, feature level 90' upgrade finish
 for process in 'clusteragent m2' 'clustermaster m1'; do soon "$process 9.1.0 90 of 90" "$strata" upgrade status; done
