@@ -244,8 +244,9 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
 
     if (!base_failed(status) && !lost_take(cli, args, &plan))
         return CLI_USAGE;
-    if (!base_failed(status) && plan.stage != CLI_RECOVERY_STARTING)
-        status = cli_recovery_plan(cli, &plan);
+    if (!base_failed(status))
+        status = plan.stage == CLI_RECOVERY_STARTING ? cli_recovery_level_check(cli)
+                                                     : cli_recovery_plan(cli, &plan);
     if (base_failed(status))
         return cli_fail(cli, status);
     bool replaces = cli_recovery_replaces(&plan), begun = plan.stage != CLI_RECOVERY_NEW;

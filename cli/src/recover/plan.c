@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "backup/schedule.h"
+#include "chassis/levels.h"
 #include "chassis/version.h"
 #include "clustermgr/credentials.h"
 #include "consensus/entry.h"
@@ -204,6 +205,40 @@ static struct base_bytes name_of(struct cli *cli, const struct clu_remains *rema
     return base_bytes_dup(&cli->arena, clu_remains_name(remains, path));
 }
 
+/* A newer level also explains a log that cannot be read, so its refusal replaces that error. */
+static CH_WAITS struct base_status remains_read(struct cli *cli,
+                                                const struct clu_recover_options *master,
+                                                struct clu_remains *remains)
+{
+    struct base_status status = clu_remains_read(cli->env, master, remains);
+    struct base_status refusal = ch_level_known(
+        "the cluster", remains->level,
+        clu_remains_name(remains, base_arena_printf(&cli->arena, CH_VERSION_NAME, cli->cell.cell)));
+
+    if (!base_failed(refusal))
+        return status;
+    base_status_free(&status);
+    return refusal;
+}
+
+struct base_status cli_recovery_level_check(struct cli *cli)
+{
+    for (size_t i = 0; i < cli->cell.master_count; i++) {
+        const char *machine = cli->cell.masters[i];
+        struct clu_recover_options master = { .survivors = &machine, .survivor_count = 1 };
+        struct clu_remains remains;
+
+        if (!cli_machine_is_here(cli, machine))
+            continue;
+        BASE_TRY(master_find(cli, &master));
+        struct base_status status = remains_read(cli, &master, &remains);
+
+        clu_remains_free(&remains);
+        BASE_TRY(status);
+    }
+    return BASE_STATUS_OK;
+}
+
 static struct base_status remains_judge(struct cli *cli, const struct clu_remains *remains,
                                         struct cli_recovery *plan)
 {
@@ -214,10 +249,6 @@ static struct base_status remains_judge(struct cli *cli, const struct clu_remain
     plan->master_damage = remains->damage ? base_arena_strdup(arena, remains->damage) : NULL;
     plan->master_last_us = remains->last_change_us;
     plan->level = remains->level;
-    if (plan->level > ch_program_level())
-        return REFUSE("the cluster has feature level %u, which version %s cannot run; use the "
-                      "command of the cluster's version",
-                      plan->level, ch_version());
     plan->lacks_root =
         name_of(cli, remains, base_arena_printf(arena, "/%s/tablet/root", cell)).len == 0;
     if (plan->lacks_root && !remains->has_gap && plan->stage == CLI_RECOVERY_NEW)
@@ -263,7 +294,7 @@ struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
     BASE_TRY(kind_check(cli));
     BASE_TRY(survivors_find(cli, plan));
     BASE_TRY(master_find(cli, &plan->master));
-    struct base_status status = clu_remains_read(cli->env, &plan->master, &remains);
+    struct base_status status = remains_read(cli, &plan->master, &remains);
 
     if (!base_failed(status))
         status = remains_judge(cli, &remains, plan);

@@ -33,6 +33,9 @@ struct base_status cli_recovery_note(struct cli *cli,
  * recover the cluster. */
 struct base_status cli_recovery_plan(struct cli *cli,
                                      struct cli_recovery *plan) CH_WAITS BASE_MUST_CHECK;
+/* Refuses a cluster whose feature level this command does not know, as cli_recovery_plan does. It
+ * reads the logs on this host, because a recovery that is resumed may find the cluster stopped. */
+struct base_status cli_recovery_level_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 /* Whether the masters' logs are to be replaced. If not, only shards may need recovery. */
 bool cli_recovery_replaces(const struct cli_recovery *plan);
 bool cli_recovery_loses(const struct cli_recovery *plan, const char *machine);

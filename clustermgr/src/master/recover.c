@@ -250,7 +250,6 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     sessions_end(state); /* their locks would hold up the deletions behind a gap */
     clu__str_set(&state->cell, base_bytes_str(options->cell));
     BASE_TRY(entries_replay(remains, survey->stranded, survey->stranded_count, true));
-    remains->level = clu__state_level(state);
     if (options->roster)
         roster_recall(state, options, remains->has_gap, &survey->arena);
     return options->agent_dir ? agent_recall(env, options, remains, &survey->arena)
@@ -263,6 +262,7 @@ struct base_status clu_remains_read(struct ch_env *env, const struct clu_recover
     struct con_survey survey = { 0 };
     struct base_status status = remains_read(env, options, &survey, remains);
 
+    remains->level = clu__state_level(remains->state); /* also if a later entry is unreadable */
     con_survey_free(&survey);
     return base_status_wrap(status, "read the clustermaster's log in %s", options->dir);
 }

@@ -167,11 +167,13 @@ story_damage() {
   step "a command below the cluster's feature level"
   must "$here/../../support/other-version" "${strata%/bin/*}" "$dir/old" 0.9.0 --level 5
   must "$strata" down
-  strata=$dir/old/bin/strata refuses 'use the command of' recover cluster --yes
+  install="knows only the levels up to 5. Install"
+  strata=$dir/old/bin/strata refuses "$install" recover cluster --yes
   # The command of 1.3.0 does not refuse, and leaves this.
   versions=$STRATA_DIR/machines/m1/agent/versions
   mkdir -p "$versions" && cp -r "$dir/old/bin" "$versions/0.9.0" && echo 0.9.0 >"$versions/current"
   echo "$(date +%s%6N) " >"$STRATA_DIR/recovery.started"
+  strata=$dir/old/bin/strata refuses "$install" recover cluster --yes
   recovers
   step "a wrong byte in each SSTable, while the masters' logs are sound"
   fault=Infinity
