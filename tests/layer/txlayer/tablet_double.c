@@ -24,7 +24,6 @@ struct tablet_double {
     struct ch_gate gate;
     struct tablet_double_faults faults;
     struct draws draws;
-    bool drops_late;
     struct tablet_double_counts counts;
     struct store_tables tables;
     struct versions versions;
@@ -71,11 +70,6 @@ void tablet_double_faults(struct tablet_double *tablet, const struct tablet_doub
 void tablet_double_plain_answers(struct tablet_double *tablet, bool plain)
 {
     tablet->draws.off = plain;
-}
-
-void tablet_double_drop_late(struct tablet_double *tablet)
-{
-    tablet->drops_late = true;
 }
 
 void tablet_double_cut(struct tablet_double *tablet, const void *node, bool cut)
@@ -157,7 +151,7 @@ static void come_late(void *arg)
     CH_FIBER_ENTRY();
     struct late *late = arg;
     bool matched;
-    if (ch_sleep_until(late->tablet->world, late->when) == CH_TIMEOUT && !late->tablet->drops_late)
+    if (ch_sleep_until(late->tablet->world, late->when) == CH_TIMEOUT)
         late->run(late->tablet, late->request, 0, &matched);
     base_arena_free(&late->arena);
     free(late);

@@ -29,8 +29,6 @@ void tablet_double_free(struct tablet_double *tablet) CH_WAITS;
 void tablet_double_faults(struct tablet_double *tablet, const struct tablet_double_faults *faults);
 /* Stops the draws, for a test that counts calls, rows or time. Faults still happen. */
 void tablet_double_plain_answers(struct tablet_double *tablet, bool plain);
-/* From now on no effect comes late, not even one that is in flight. */
-void tablet_double_drop_late(struct tablet_double *tablet);
 /* Calls of clients whose env's node is `node` hang until their deadline. */
 void tablet_double_cut(struct tablet_double *tablet, const void *node, bool cut);
 

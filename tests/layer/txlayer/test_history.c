@@ -7,6 +7,8 @@
 enum { DAY_S = 86400, DAYS = 13, SWEPT_S = 20 };
 
 /* "short" comes behind "long" and "brief" before it, in one shard: a sweep must tell them apart. */
+enum { HELD_S = 300 }; /* nothing is collected for so long after a restart (G9) */
+
 static const char *const databases[] = { "brief", "long", "short" };
 enum { BRIEF, LONG, SHORT, DATABASES };
 static const char *const flags[] = { "--shards", "1", "--sweep-every", "5s", NULL };
@@ -34,7 +36,7 @@ static CH_WAITS void live_day(int day)
                                      .idempotency_id = base_bytes(id, sizeof(id)) };
         OK(txn_commit(client, databases[i], &commit, soon(), &written[day]));
     }
-    rest(SWEPT_S * CH_S);
+    rest((HELD_S + SWEPT_S) * CH_S);
 }
 
 /* Gets and scans show the days from `first` to `today` as they were, and refuse those before. */

@@ -1,5 +1,5 @@
 /* test_horizons.c: the floors and horizons that the data table is told: README.md, invariants G1 to
- * G8 and Z4. The table drops and leaves out at once whatever they allow. */
+ * G9 and Z4. The table drops and leaves out at once whatever they allow. */
 #include <stdio.h>
 
 #include "groups.h"
@@ -219,6 +219,49 @@ Test(horizons, a_hold_stops_the_horizon_but_not_the_floor)
     run(held, 1, ONE_SHARD);
 }
 
+static void restarted(void *arg)
+{
+    CH_FIBER_ENTRY();
+    world_take_horizons(world);
+    uint64_t deleted = set("k=");
+    rest(CH_S);
+    restart_an_hour_later();
+    rest(290 * CH_S);
+    cr_assert(floor_has_passed(0, deleted) && versions(0, "db", "k") == 1);
+    rest(20 * CH_S);
+    cr_assert_eq(versions(0, "db", "k"), 0);
+}
+
+Test(horizons, a_restart_holds_the_horizon_back_for_five_minutes_but_not_the_floor)
+{
+    /* G9. A write of the earlier process may still be on its way. */
+    run(restarted, 1, FLAGS(BRISK, "--shards=1", "--retention=1800s"));
+}
+
+static void short_terms(void *arg)
+{
+    CH_FIBER_ENTRY();
+    world_take_horizons(world);
+    set("k=");
+    for (int term = 0; term < 8; term++) {
+        size_t index;
+        while ((index = world_leader(world, 0)) == SIZE_MAX)
+            rest(100 * CH_MS);
+        struct ch_sim_node *leader = world->servers[index].node;
+        ch_sim_pause(leader, true);
+        rest(5 * CH_S);
+        ch_sim_pause(leader, false);
+        rest(10 * CH_S);
+    }
+    cr_assert_eq(versions(0, "db", "k"), 0);
+}
+
+Test(horizons, elections_do_not_hold_them_back)
+{
+    /* G9. No term lasts as long as a write may travel. */
+    run(short_terms, 3, FLAGS(BRISK, "--shards=1", "--retention=60s"));
+}
+
 static void retained(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -275,7 +318,7 @@ static void copying(void *arg)
     set_faults(AWAY, (struct tablet_double_faults){ .stuck = "stuck" });
     uint64_t calls = told(AWAY, "db")->calls;
     restart_an_hour_later();
-    rest(30 * CH_S);
+    rest(90 * CH_S); /* a restart holds the horizon back for the retention (G9) */
     cr_assert_eq(told(AWAY, "db")->calls, calls);
     cr_assert(!versions(0, "db", "k") && versions(AWAY, "db", "k"));
     set_faults(AWAY, (struct tablet_double_faults){ 0 });

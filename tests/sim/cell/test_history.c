@@ -8,7 +8,7 @@
 #include "test.h"
 
 enum { SEEDS = 6, SERVED_S = 60, RUN_S = 2000, LIVE_MAX = 60, LIVE_BYTES = 1000 };
-/* A fault delays a write by less than the retention (txlayer/README.md, A3). */
+/* A fault delays a write by less than the retention (txlayer/README.md, G9). */
 enum { FAULTS_S = 16, PAUSE_S = 4, CALM_S = 14 };
 
 static CH_WAITS void faults(void)

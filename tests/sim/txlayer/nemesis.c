@@ -1,8 +1,6 @@
 /* nemesis.c: see nemesis.h. */
 #include "nemesis.h"
 
-#include <sys/param.h>
-
 #define TESTER_HOST "10.255.255.1"
 
 static struct ch_env *env_of(struct nemesis *nemesis)
@@ -86,22 +84,6 @@ static CH_WAITS void restart(struct nemesis *nemesis, struct world_server *serve
         world_start(nemesis->world, (size_t)(server - nemesis->world->servers));
 }
 
-/* A late write can revive a row once timestamps have advanced by the retention (README.md of the
- * txlayer, A3). So no write is late after the clocks have come to span nearly an hour. */
-static void jump_clock(struct nemesis *nemesis, struct world_server *server)
-{
-    static const int64_t hour_us = 3600000000, run_us = 120000000;
-    struct world *world = nemesis->world;
-    int64_t by_us = (int64_t)below(nemesis, 2 * hour_us) - hour_us;
-    int64_t offset_us = nemesis->offsets_us[server - world->servers] += by_us;
-    ch_sim_clock_jump(server->node, by_us);
-    nemesis->least_us = MIN(nemesis->least_us, offset_us);
-    nemesis->most_us = MAX(nemesis->most_us, offset_us);
-    if (nemesis->most_us - nemesis->least_us > hour_us - run_us)
-        for (size_t i = 0; i < world->zone_count; i++)
-            tablet_double_drop_late(world->zones[i].tablet);
-}
-
 static CH_WAITS void act(struct nemesis *nemesis, unsigned kind)
 {
     struct world_server *server = victim(nemesis);
@@ -136,7 +118,7 @@ static CH_WAITS void act(struct nemesis *nemesis, unsigned kind)
         tablet_double_cut(zone->tablet, server->node, false);
         break;
     case NEMESIS_CLOCK:
-        jump_clock(nemesis, server);
+        ch_sim_clock_jump(server->node, (int64_t)below(nemesis, 7200000000ULL) - 3600000000LL);
         break;
     case NEMESIS_TABLET:
         bad_tablet(nemesis, zone->tablet);

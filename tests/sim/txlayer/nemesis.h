@@ -25,7 +25,6 @@ struct nemesis {
     ch_time until;
     struct ch_gate gate;
     size_t acts;
-    int64_t offsets_us[WORLD_SERVERS_MAX], least_us, most_us; /* of the clocks: now, and ever */
 };
 void nemesis_start(struct nemesis *nemesis, struct world *world, unsigned kinds,
                    ch_time length) CH_WAITS;

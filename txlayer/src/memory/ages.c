@@ -6,7 +6,8 @@
 void txn__ages_note(struct txn__ages *ages, int64_t mono_ns, uint64_t timestamp)
 {
     size_t last = (ages->next + TXN__AGES - 1) % TXN__AGES;
-    if (ages->count && mono_ns < ages->samples[last].mono_ns + TXN__AGES_STEP_S * SECOND_NS)
+    int64_t step_ns = ages->step_ns ? ages->step_ns : TXN__AGES_STEP_S * SECOND_NS;
+    if (ages->count && mono_ns < ages->samples[last].mono_ns + step_ns)
         return;
     ages->samples[ages->next].mono_ns = mono_ns;
     ages->samples[ages->next].timestamp = timestamp;

@@ -15,6 +15,7 @@ struct txn__ages {
         uint64_t timestamp;
     } samples[TXN__AGES];
     size_t count, next;
+    int64_t step_ns; /* the least time between two samples; 0: TXN__AGES_STEP_S */
 };
 
 /* Notes that every timestamp given so far is at or below `timestamp`. Call it often; it keeps one

@@ -17,6 +17,7 @@
 #include "chassis/version.h"
 #include "chassis/usage.h"
 #include "lanes.h"
+#include "late_writes.h"
 #include "memory/database.h"
 #include "server.h"
 
@@ -375,6 +376,7 @@ static void run_upkeep(void *arg)
         if (shard->lead)
             txn__conflict_trim(shard->lead->conflict,
                                txn__ages_older(&shard->ages, now, TXN_DURATION_S));
+        txn__late_writes_watch(shard);
         alone = *con_log_leader(shard->log) ? 0 : alone + 1;
         con_log_look(shard->log, &view);
         if (view.replaced)

@@ -110,6 +110,7 @@ struct txn__shard {
     /* ---- what the log has said; the same on all members ---- */
     struct txn__ids *ids;
     struct txn__ages ages;
+    struct txn__ages applied_ages; /* late_writes.h */
     struct txn__agreed agreed;
     uint64_t limit, closed;   /* the greatest of all entries */
     struct txn__zones logged; /* as of the newest entry */

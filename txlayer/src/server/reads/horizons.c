@@ -1,5 +1,5 @@
 /* horizons.c: tells the data table each database's floor and horizon, so that its compactions
- * collect old versions: README.md, invariants G1 to G8, and ADR 0050. Where the table cannot do
+ * collect old versions: README.md, invariants G1 to G9, and ADR 0050. Where the table cannot do
  * that, sweep.c takes over.
  *
  * A term lists its shard's databases once, and learns of further ones from their commits. A
@@ -11,8 +11,10 @@
 #include <sys/param.h>
 #include <uthash.h>
 
+#include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "server/lanes.h"
+#include "server/late_writes.h"
 
 enum {
     TICK_S = 10,
@@ -33,6 +35,7 @@ struct txn__collected {
     uint64_t changed; /* no commit is later */
     uint64_t dropped; /* the ranges that had ended by then are gone */
     struct txn__horizon told;
+    struct txn__ages *applied_ages; /* only a sharded database has them */
     ch_time due, pause;
     ch_time fails_since, behind_since; /* 0: not in its last turn */
     size_t len;
@@ -99,6 +102,7 @@ void txn__horizons_free(struct txn__lead *lead)
     HASH_CLEAR(hh, lead->collected);
     while (database) {
         struct txn__collected *next = database->hh.next;
+        free(database->applied_ages);
         free(database);
         database = next;
     }
@@ -208,6 +212,17 @@ static uint64_t written_up_to(struct txn__shard *shard)
                             : MAX(shard->closed, shard->written_timestamp);
 }
 
+/* `applied`: all owners' logs record the commits up to it as applied. */
+static uint64_t late_writes_ended_in_owners(struct txn__lead *lead, struct base_bytes name,
+                                            uint64_t applied)
+{
+    struct txn__collected *database = database_of(lead, name, 0);
+    BASE_ASSERT(database); /* G3: only the first shard looks for a horizon */
+    if (!database->applied_ages)
+        database->applied_ages = base_calloc(1, sizeof(*database->applied_ages));
+    return txn__late_writes_ended_in_owners(lead->shard, database->applied_ages, applied);
+}
+
 struct base_status txn__horizon_find(struct txn__lead *lead, struct base_bytes database,
                                      struct txn__horizon *found)
 {
@@ -225,11 +240,16 @@ struct base_status txn__horizon_find(struct txn__lead *lead, struct base_bytes d
         BASE_TRY(txn__recent_await(lane, floor, TXN__WANT(LOGGED), call_deadline(lead), &since));
     BASE_TRY(txn__holds_oldest(lead->shard, &held)); /* G5 */
     BASE_TRY(txn__history_at(lead, database, MIN(at, held), call_deadline(lead), &history));
+    uint64_t ended = lane ? late_writes_ended_in_owners(lead, database, floor) /* G9 */
+                          : txn__late_writes_ended(lead->shard);
+    uint64_t horizon = MIN(history.earliest, ended);
+    if (horizon < history.earliest)
+        ch_sim_probe(lead->env, "txlayer horizon held back for late writes");
     /* The next leader repeats what the log does not record as applied (A1). */
     if (base_status_drop(txn__apply_await(lead, floor, true, ch_now(lead->env))) != BASE_OK)
         floor = history.earliest;
-    *found = (struct txn__horizon){ floor, history.earliest,
-                                    before(history.earliest, OVERDUE_S * CH_S), history.extended };
+    *found = (struct txn__horizon){ floor, horizon, before(horizon, OVERDUE_S * CH_S),
+                                    history.extended };
     return BASE_STATUS_OK;
 }
 
@@ -255,7 +275,7 @@ static CH_WAITS struct base_status drop_ended(struct txn__lead *lead,
     uint64_t horizon = database->told.horizon;
     uint64_t changed = last_change(lead, database);
     ch_time every = MIN(lead->shard->config->sweep_every, DROPS_S * CH_S);
-    if (database->dropped > changed ||
+    if (!horizon || database->dropped > changed ||
         (horizon <= changed && before(horizon, every) < database->dropped))
         return BASE_STATUS_OK;
     BASE_TRY(txn__drops_run(lead, base_bytes(database->name, database->len), horizon,

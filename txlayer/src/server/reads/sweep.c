@@ -154,6 +154,10 @@ static CH_WAITS struct base_status prune_some(struct sweep *sweep, size_t rows,
     struct txn__garbage_page page;
     if (!sweep->found.horizon)
         BASE_TRY(txn__horizon_find(lead, database, &sweep->found));
+    if (!sweep->found.horizon) { /* G9: nothing may go yet, so reading the rows is of no use */
+        sweep->in_turn = false;
+        return BASE_STATUS_OK;
+    }
     struct txn__garbage_range range = { .from = base_buf_bytes(&sweep->cursor),
                                         .to = txn__full_end_in(arena, database, BASE_BYTES_EMPTY),
                                         .horizon = sweep->found.horizon,
