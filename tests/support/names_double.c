@@ -135,10 +135,15 @@ static void reap(void *arg)
     CH_FIBER_ENTRY();
     struct member *member = arg;
     struct names_double *names = member->names;
-    while (ch_sleep_until(member->env, ch_in(member->env, 50 * CH_MS)) != CH_CANCELLED) {
+    for (ch_time due;
+         ch_sleep_until(member->env, due = ch_in(member->env, 50 * CH_MS)) != CH_CANCELLED;) {
+        /* Like a clustermaster, a member that was paused gives every session a new lease. */
+        bool was_paused = ch_now(member->env) > due + CH_S;
         struct session *session, *next;
         for (session = TAILQ_FIRST(&names->sessions); session; session = next) {
             next = TAILQ_NEXT(session, link);
+            if (was_paused)
+                session->until = ch_in(member->env, session->lease);
             if (session->until < ch_now(member->env)) {
                 names->lease_end = session->until;
                 session_end(names, session);

@@ -9,7 +9,11 @@
  * This client keeps its session alive. When it cannot do so for a lease, the session is LOST, and
  * so is every lock held under it. This side notices first, because it counts the lease from before
  * the last answered keep-alive was sent. A lock's epoch grows with every acquisition: put it into
- * your writes, and let the store refuse older ones. */
+ * your writes, and let the store refuse older ones.
+ *
+ * The masters may only have stalled, and then they end no session. So a holder that can wait takes
+ * its lock with a grace period (Chubby 2.8). When the lease lapses, such a lock is IN DOUBT until a
+ * master says whether the session lives. */
 #ifndef CHASSIS_NAMING_H
 #define CHASSIS_NAMING_H
 
@@ -92,12 +96,35 @@ bool ch_lock_held(const struct ch_lock *lock);
 ch_time ch_lock_valid_until(const struct ch_lock *lock);
 /* Waits until the lock is lost (CH_CLOSED), or the deadline. */
 enum ch_outcome ch_lock_wait_lost(struct ch_lock *lock, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* Releases the lock when it is still held. Frees it. */
+/* Releases the lock unless it is lost. Frees it. */
 void ch_lock_free(struct ch_lock *lock) CH_WAITS;
 /* For a master: takes a member's lock away when the session that holds it is dead. The epoch grows,
  * so what the member still writes is refused. FAILED_PRECONDITION: the session lives. `erase`
  * deletes the node. */
 struct base_status ch_lock_break(struct ch_naming *naming, const char *path, bool erase,
                                  ch_time deadline, uint64_t *epoch) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- locks with a grace period ---- */
+enum { CH_SESSION_GRACE_MS = 45000 };
+enum ch_lock_state {
+    /* This process surely holds the lock. */
+    CH_LOCK_HELD,
+    /* The lease has lapsed, so another process may have the lock. Do nothing that needs it. If it
+     * is held again later, nobody else has had it meanwhile, and its epoch is the same. */
+    CH_LOCK_IN_DOUBT,
+    /* The session has ended, or no master has answered within the grace period. This is final. */
+    CH_LOCK_LOST,
+};
+/* Like ch_lock_acquire, whose locks are never in doubt. While this lock is in doubt, ch_lock_held
+ * is false, ch_lock_valid_until is the time of the lapse, and ch_lock_wait_lost goes on waiting. */
+struct base_status ch_lock_acquire_with_grace(struct ch_naming *naming, const char *path,
+                                              struct base_bytes value, ch_time deadline,
+                                              struct ch_lock **lock) CH_WAITS BASE_MUST_CHECK;
+enum ch_lock_state ch_lock_state(const struct ch_lock *lock);
+/* Waits only while the lock is in doubt. CH_OK: it is held now. CH_CLOSED: it is lost. */
+enum ch_outcome ch_lock_wait_held(struct ch_lock *lock, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Waits until the lock is in doubt or lost (CH_CLOSED), or the deadline. */
+enum ch_outcome ch_lock_wait_lapsed(struct ch_lock *lock,
+                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 #endif

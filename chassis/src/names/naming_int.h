@@ -46,6 +46,7 @@ struct ch_naming {
     struct ch__zones *zones; /* NULL: the cell is alone */
     bool far;                /* of another zone, which may be away for long */
     struct ch_counter *lost, *calls_failed;
+    bool doubt_noted; /* the keeper has seen the lease lapse, and has not renewed it since */
 };
 
 /* ---- naming.c ---- */
@@ -59,7 +60,9 @@ struct base_status ch__naming_call(struct ch_naming *naming, const struct ch_met
 struct ch_name_entry ch__name_entry(const CH__PB(Node) * node, struct base_arena *arena);
 
 /* ---- naming_session.c ---- */
-/* Makes sure there is a session and returns its id. */
+/* Whether there is a session whose lease has not lapsed. */
+bool ch__session_sure(const struct ch_naming *naming);
+/* Makes sure there is a session and returns its id. Waits while the session is in doubt. */
 struct base_status ch__session_get(struct ch_naming *naming, ch_time deadline,
                                    uint64_t *session) CH_WAITS BASE_MUST_CHECK;
 /* Called when a server says that this session has ended. */
@@ -69,6 +72,15 @@ void ch__session_close(struct ch_naming *naming) CH_WAITS;
 /* ---- naming_lock.c ---- */
 /* Marks every lock held under the session as lost, and wakes its waiters. */
 void ch__locks_lost(struct ch_naming *naming, uint64_t session);
+/* Marks the locks without a grace period as lost, and gives them back if the session lives on.
+ * False: the session has to be given up, because no lock would be left in doubt, or because one
+ * could not be given back. */
+bool ch__locks_lapsed(struct ch_naming *naming) BASE_MUST_CHECK;
+/* Asks the master whether the session still has a lock that is in doubt. NOT_FOUND: it has not. */
+struct base_status ch__locks_confirm(struct ch_naming *naming, uint32_t attempt_ms,
+                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Wakes the waiters of locks that were in doubt. */
+void ch__locks_renewed(struct ch_naming *naming);
 void ch__locks_orphan(struct ch_naming *naming);
 
 /* ---- naming_watch.c ---- */

@@ -1,7 +1,8 @@
 /* naming_lock.c: locks (see naming.h).
  *
  * 1. A lock is held while the session that it was granted under is the current one and surely
- *    lives. Once lost, it is never held again.
+ *    lives. While that session is in doubt, so is a lock with a grace period, and any other is
+ *    lost. Once lost, a lock is never held again.
  * 2. In one naming client a path has at most one lock that is being acquired, held, released or
  *    undone. The server takes the session as the owner, and would give a second acquirer the same
  *    epoch.
@@ -13,6 +14,7 @@
 #include "naming_int.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum state { ACQUIRING, HELD, ENDING, LOST };
 
@@ -26,6 +28,7 @@ struct ch_lock {
     struct ch_cond changed;
     struct ch_done released; /* or tried once */
     bool forgotten;          /* the farewell's fiber frees it */
+    bool has_grace;          /* it is in doubt, and not lost, when the lease lapses */
 };
 
 static struct ch_lock *lock_new(struct ch_naming *naming, const char *path, struct base_bytes value)
@@ -65,6 +68,12 @@ void ch__locks_lost(struct ch_naming *naming, uint64_t session)
             lock->state = LOST;
             ch_cond_broadcast(&lock->changed);
         }
+}
+
+void ch__locks_renewed(struct ch_naming *naming)
+{
+    for (struct ch_lock *lock = naming->locks; lock; lock = lock->next)
+        ch_cond_broadcast(&lock->changed);
 }
 
 void ch__locks_orphan(struct ch_naming *naming)
@@ -124,25 +133,23 @@ static CH_WAITS struct base_status release_call(struct ch_lock *lock)
     return status;
 }
 
-/* Whether our session holds the lock after all, and under which epoch. The question travels after
- * the acquire and its cancellation, so the answer is final. */
-static CH_WAITS struct base_status granted_look(struct ch_lock *lock, bool *granted)
+/* Asks the master under which epoch the session holds the lock at `path`. 0: it does not. */
+static CH_WAITS struct base_status epoch_look(struct ch_naming *naming, uint64_t session,
+                                              const char *path, uint32_t attempt_ms,
+                                              ch_time deadline, uint64_t *epoch)
 {
     CH__PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
     struct base_arena arena = { 0 };
     void *reply;
-    request.prefix = ch_data_str(lock->path);
-    struct base_status status =
-        ch__naming_call(lock->naming, CH__NAMES(LIST), &request, true, CH__FAREWELL_MS / 2,
-                        ch_in(lock->naming->env, CH__FAREWELL_MS * CH_MS), &arena, &reply, NULL);
+    request.prefix = ch_data_str(path);
+    struct base_status status = ch__naming_call(naming, CH__NAMES(LIST), &request, true, attempt_ms,
+                                                deadline, &arena, &reply, NULL);
     const CH__PB(ListReply) *list = base_failed(status) ? NULL : reply;
-    *granted = false;
+    *epoch = 0;
     for (size_t i = 0; list && i < list->n_nodes; i++) {
         const CH__PB(Node) *node = list->nodes[i];
-        if (!base_bytes_eq_str(ch_bytes_of(node->path), lock->path))
-            continue;
-        *granted = node->lock_session == lock->session;
-        lock->epoch = node->lock_epoch;
+        if (base_bytes_eq_str(ch_bytes_of(node->path), path) && node->lock_session == session)
+            *epoch = node->lock_epoch;
     }
     base_arena_free(&arena);
     return status;
@@ -157,11 +164,19 @@ static void farewell_fiber(void *arg)
     struct ch_naming *naming = lock->naming;
     bool known = false;
     while (!known && !naming->closed && naming->session == lock->session) {
+        if (!ch__session_sure(naming)) { /* no master answers, so nobody should wait for a try */
+            if (!lock->released.set)
+                ch_done_set(&lock->released);
+            if (ch_cond_wait(&naming->changed, CH_NEVER) == CH_CANCELLED)
+                break;
+            continue;
+        }
         struct base_status status = BASE_STATUS_OK;
-        bool granted = true;
+        /* The question travels after the acquire and its cancellation, so the answer is final. */
         if (lock->epoch == 0)
-            status = granted_look(lock, &granted);
-        if (!base_failed(status) && granted)
+            status = epoch_look(naming, lock->session, lock->path, CH__FAREWELL_MS / 2,
+                                ch_in(naming->env, CH__FAREWELL_MS * CH_MS), &lock->epoch);
+        if (!base_failed(status) && lock->epoch)
             status = release_call(lock);
         enum base_code code = base_status_drop(status);
         known = code != BASE_UNAVAILABLE && code != BASE_DEADLINE_EXCEEDED;
@@ -244,6 +259,71 @@ struct base_status ch_lock_acquire(struct ch_naming *naming, const char *path,
     return BASE_STATUS_OK;
 }
 
+struct base_status ch_lock_acquire_with_grace(struct ch_naming *naming, const char *path,
+                                              struct base_bytes value, ch_time deadline,
+                                              struct ch_lock **out)
+{
+    BASE_TRY(ch_lock_acquire(naming, path, value, deadline, out));
+    (*out)->has_grace = true;
+    return BASE_STATUS_OK;
+}
+
+/* ---- a session whose lease has lapsed ---- */
+
+static struct ch_lock *first_with_grace(const struct ch_naming *naming)
+{
+    struct ch_lock *lock = naming->locks;
+    while (lock && !(lock->state == HELD && lock->has_grace))
+        lock = lock->next;
+    return lock;
+}
+
+/* The owner may keep a lost lock for as long as it likes, so a copy is given back. */
+static bool give_back_copy(const struct ch_lock *lock)
+{
+    struct ch_lock *copy = lock_new(lock->naming, lock->path, BASE_BYTES_EMPTY);
+    copy->session = lock->session;
+    copy->epoch = lock->epoch;
+    copy->state = ENDING;
+    copy->forgotten = true;
+    if (base_status_drop(ch_gate_spawn(&lock->naming->farewells, "naming release", farewell_fiber,
+                                       copy)) == BASE_OK)
+        return true;
+    lock_destroy(copy);
+    return false;
+}
+
+bool ch__locks_lapsed(struct ch_naming *naming)
+{
+    if (!first_with_grace(naming))
+        return false;
+    for (struct ch_lock *lock = naming->locks; lock; lock = lock->next) {
+        if (lock->state != HELD || lock->has_grace)
+            continue;
+        if (!give_back_copy(lock))
+            return false;
+        lock->state = LOST;
+        ch_cond_broadcast(&lock->changed);
+    }
+    return true;
+}
+
+struct base_status ch__locks_confirm(struct ch_naming *naming, uint32_t attempt_ms,
+                                     ch_time deadline)
+{
+    const struct ch_lock *lock = first_with_grace(naming);
+    if (!lock)
+        return base_status_make(BASE_NOT_FOUND, "no keep-alive was answered within its lease");
+    char *path = base_strdup(lock->path); /* its owner may free the lock during the wait */
+    uint64_t own = lock->epoch, epoch;
+    struct base_status status =
+        epoch_look(naming, lock->session, path, attempt_ms, deadline, &epoch);
+    free(path);
+    if (!base_failed(status) && epoch != own)
+        return base_status_make(BASE_NOT_FOUND, "the master has ended it");
+    return status;
+}
+
 /* ---- a lock that was acquired ---- */
 
 uint64_t ch_lock_epoch(const struct ch_lock *lock)
@@ -263,7 +343,45 @@ bool ch_lock_held(const struct ch_lock *lock)
     return lock->state == HELD && ch_now(lock->naming->env) < ch_lock_valid_until(lock);
 }
 
+static ch_time grace_end(const struct ch_lock *lock)
+{
+    return ch_lock_valid_until(lock) + CH_SESSION_GRACE_MS * CH_MS;
+}
+
+enum ch_lock_state ch_lock_state(const struct ch_lock *lock)
+{
+    if (ch_lock_held(lock))
+        return CH_LOCK_HELD;
+    bool in_doubt =
+        lock->state == HELD && lock->has_grace && ch_now(lock->naming->env) < grace_end(lock);
+    return in_doubt ? CH_LOCK_IN_DOUBT : CH_LOCK_LOST;
+}
+
+enum ch_outcome ch_lock_wait_held(struct ch_lock *lock, ch_time deadline)
+{
+    for (;;) {
+        enum ch_lock_state state = ch_lock_state(lock);
+        if (state != CH_LOCK_IN_DOUBT)
+            return state == CH_LOCK_HELD ? CH_OK : CH_CLOSED;
+        if (ch_now(lock->naming->env) >= deadline)
+            return CH_TIMEOUT;
+        if (ch_cond_wait(&lock->changed, MIN(grace_end(lock), deadline)) == CH_CANCELLED)
+            return CH_CANCELLED;
+    }
+}
+
 enum ch_outcome ch_lock_wait_lost(struct ch_lock *lock, ch_time deadline)
+{
+    for (;;) {
+        enum ch_outcome outcome = ch_lock_wait_lapsed(lock, deadline);
+        if (outcome == CH_CLOSED)
+            outcome = ch_lock_wait_held(lock, deadline);
+        if (outcome != CH_OK)
+            return outcome;
+    }
+}
+
+enum ch_outcome ch_lock_wait_lapsed(struct ch_lock *lock, ch_time deadline)
 {
     for (;;) {
         if (!ch_lock_held(lock))
@@ -281,7 +399,7 @@ void ch_lock_free(struct ch_lock *lock)
 {
     if (!lock)
         return;
-    if (lock->naming && ch_lock_held(lock)) {
+    if (lock->state == HELD) { /* also after a lapse, because the session may live on */
         lock->state = ENDING;
         ch_cond_broadcast(&lock->changed);
         struct base_status status =

@@ -55,6 +55,8 @@ const char *ch__unready_reason(struct ch_server *server)
     struct ch__readiness *readiness = &server->readiness;
     ch_time deadline = ch_in(server->env, ANSWER_WAIT);
     for (enum ch_outcome outcome = CH_OK; server->serving;) {
+        if (server->required.lock && server->required.refuses(server))
+            return "the server has lost touch with the clustermasters";
         if (!readiness->probe)
             return NULL;
         /* Probes would often succeed there, while many requests time out. */

@@ -290,6 +290,7 @@ void ch__server_halt(struct ch_server *server, ch_time deadline)
     ch_gate_join_always(&server->gate);
     ch__park_stop(server);
     ch_timer_clear(&server->pressure.timer);
+    ch_timer_clear(&server->required.timer);
     ch__server_close_listeners(server);
     ch__access_stop(server);
     ch_admission_end(&server->admission);

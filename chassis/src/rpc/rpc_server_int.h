@@ -71,6 +71,16 @@ struct ch__readiness {
     ch_time passing_since, passing_until; /* of an unbroken series of successful health checks */
 };
 
+/* The lock that a server's handlers need (chassis/rpc_lock.h). Zeroed, they need none. */
+struct ch__required_lock {
+    struct ch_timer timer; /* cuts the running calls soon after the lease lapses */
+    struct ch_lock *lock;
+    /* Whether a handler may begin. Waits briefly for a lock that is in doubt. */
+    bool (*admits)(struct ch_lock *lock) CH_WAITS_SLOT;
+    /* Whether calls are refused without that wait. */
+    bool (*refuses)(const struct ch_server *server);
+};
+
 struct ch_server {
     struct ch_env *env;
     const struct ch_transport *transport;
@@ -117,6 +127,7 @@ struct ch_server {
     uint64_t turned_away; /* calls that came while it stopped */
     struct ch_cond health_changed;
     struct ch__readiness readiness;
+    struct ch__required_lock required;
 };
 
 /* Ends a call or a visit when its key is deleted or expires (key_watch.c). Zeroed, it is off. */
@@ -154,6 +165,7 @@ struct ch_call {
     bool holding;                  /* `out` is a message that is not sent yet */
     bool sending;                  /* it waits for its caller to take a message */
     bool no_retry;                 /* the caller said so */
+    bool under_lock;               /* its handler began under the server's lock */
     struct ch__carrying *carrying; /* NULL: it is no carrier */
     /* ---- rpc_park.c ---- */
     ch_resume_fn *resume; /* NULL: not parked */
@@ -163,10 +175,16 @@ struct ch_call {
     bool woken, resumed;
 };
 
+/* ---- rpc_lock.c ---- */
+/* Whether a handler may begin under the server's lock. Otherwise: the error for its caller. */
+struct base_status ch__lock_admit(struct ch_call *call) CH_WAITS BASE_MUST_CHECK;
+
 static inline CH_WAITS struct base_status ch__handler_run(struct ch_call *call, const void *request,
                                                           void **reply)
 {
     const struct ch__endpoint *endpoint = call->endpoint;
+    if (call->server->required.lock && !endpoint->internal)
+        BASE_TRY(ch__lock_admit(call));
     return endpoint->stream ? endpoint->stream(endpoint->self, call)
                             : endpoint->unary(endpoint->self, call, request, reply);
 }

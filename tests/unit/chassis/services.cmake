@@ -14,6 +14,8 @@ if(TARGET chassis)
     strata_test(test_trace_export SOURCES ${chassis_services}/test_trace_export.c DEPS chassis proto_otlp PRIVATE_OF chassis)
     strata_test(test_query_stats SOURCES ${chassis_services}/test_query_stats.c DEPS chassis PRIVATE_OF chassis)
     strata_test(test_naming SOURCES ${chassis_services}/test_naming.c DEPS chassis names_double)
+    strata_test(test_grace SOURCES ${chassis_services}/test_grace.c ${CMAKE_CURRENT_LIST_DIR}/rpc/rpc_echo.c
+                DEPS chassis names_double proto_echo PRIVATE_OF chassis)
     strata_test(test_rebalance SOURCES ${chassis_services}/test_rebalance.c DEPS chassis PRIVATE_OF chassis)
     strata_test(test_rebalancer SOURCES ${chassis_services}/test_rebalancer.c ${CMAKE_CURRENT_LIST_DIR}/rpc/rpc_echo.c
                 DEPS chassis names_double proto_echo PkgConfig::NGHTTP2 PRIVATE_OF chassis)
