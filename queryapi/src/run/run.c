@@ -94,7 +94,7 @@ struct base_status qry_run_snapshot(struct qry_run *run, const char *database,
     struct qry_state state;
     if (!source.txn)
         return BASE_STATUS_OK;
-    if (!run->hold || !txn_hold_lives(run->hold)) {
+    if (!run->hold || !txn_hold_confirm(run->hold, source.deadline)) {
         txn_hold_free(run->hold);
         run->hold = NULL;
         ch_time deadline = MIN(source.deadline, ch_in(source.env, HOLD_S * CH_S));
@@ -120,7 +120,7 @@ struct base_status qry_run_snapshot(struct qry_run *run, const char *database,
 /* The history's own beginning does not suffice, because it may count a hold that is lost. */
 static CH_WAITS struct base_status snapshot_check(struct qry_run *run)
 {
-    if (run->hold ? txn_hold_lives(run->hold) : !run->held)
+    if (run->hold ? txn_hold_confirm(run->hold, ch_context_deadline(CH_NEVER)) : !run->held)
         return BASE_STATUS_OK;
     if (run->held) {
         struct qry_database d = qry_run_database(run, run->held, NULL);

@@ -472,6 +472,11 @@ bool txn_hold_lives(const struct txn_hold *hold)
     return ((const struct double_hold *)hold)->at != 0;
 }
 
+bool txn_hold_confirm(struct txn_hold *hold, ch_time deadline)
+{
+    return txn_hold_lives(hold);
+}
+
 void txn_hold_free(struct txn_hold *hold)
 {
     if (hold)

@@ -169,13 +169,16 @@ struct base_status txn_databases(struct txn_client *client, ch_time deadline,
                                  struct base_arena *arena, const char ***names,
                                  size_t *count) CH_WAITS BASE_MUST_CHECK;
 /* A hold keeps readable what is within each database's retention when it begins. It ends with this
- * process, or when the process has not reached the cell's masters for seconds. So what was read
- * counts only if the hold still lives afterwards. It is for reads in this client's zone, and needs
- * naming. */
+ * process, or when the cell's masters run and have not heard from the process for seconds. So what
+ * was read counts only if the hold still lives afterwards. It is for reads in this client's zone,
+ * and needs naming. */
 struct txn_hold;
 struct base_status txn_hold_new(struct txn_client *client, ch_time deadline,
                                 struct txn_hold **hold) CH_WAITS BASE_MUST_CHECK;
+/* Whether it surely lives, and has lived all the time. */
 bool txn_hold_lives(const struct txn_hold *hold);
+/* The same, but while no master answers, it waits for one until the deadline. */
+bool txn_hold_confirm(struct txn_hold *hold, ch_time deadline) CH_WAITS;
 void txn_hold_free(struct txn_hold *hold) CH_WAITS;
 /* A lasting hold outlives this process, for work that another one may go on with. It ends only by
  * txn_lasting_end, so its users must list such holds, and end those whose work is over. `id` is a
