@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "chassis/context.h"
 #include "chassis/background.h"
 #include "chassis/env.h"
 #include "chassis/proto.h"
