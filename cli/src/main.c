@@ -12,6 +12,7 @@
 #include "commands.h"
 #include "emulator/cbtemulator.h"
 #include "common/emulators.h"
+#include "common/level.h"
 #include "zones/zones.h"
 
 /* NULL: errno says why there is no working directory. */
@@ -83,6 +84,9 @@ static CH_WAITS int command_run(struct cli *cli, const struct cli_args *args)
     if ((traits & CLI_CLUSTER && !cli_cell_need(cli)) ||
         ((traits & CLI_SECURED) == CLI_SECURED && !cli_fleet_need(cli)))
         return CLI_USAGE;
+    if ((traits & CLI_KNOWS_LEVEL) == CLI_KNOWS_LEVEL &&
+        cli_exit(cli, cli_level_check(cli)) != CLI_OK)
+        return CLI_FAILED;
     if (traits & CLI_ANNOUNCED)
         cli_announce(cli, args);
     return args->command->run(cli, args);

@@ -103,6 +103,8 @@ struct base_status bak_list(struct bak_store *store, struct base_arena *arena, c
 struct base_status bak_manifest_read(struct bak_store *store, const char *name,
                                      struct base_arena *arena,
                                      bak_manifest **manifest) CH_WAITS BASE_MUST_CHECK;
+/* FAILED_PRECONDITION: the backup is of a feature level that this program does not know. */
+struct base_status bak_level_check(const bak_manifest *manifest) BASE_MUST_CHECK;
 
 /* Whether damage has cost the backup rows of this database or table; NULL: of any. */
 bool bak_is_damaged(const bak_manifest *manifest, const char *part);
@@ -137,9 +139,9 @@ struct bak_restore {
     bool (*comes_last)(struct base_bytes key);
     void (*note)(void *self, const char *text); /* replaces options.note for resources (below) */
 };
-/* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty;
- * nothing was written. Until it has succeeded, backups leave them out, the databases refuse
- * clients' writes, and nobody else should write to the tables.
+/* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty,
+ * or bak_level_check fails; nothing was written. Until it has succeeded, backups leave them out,
+ * the databases refuse clients' writes, and nobody else should write to the tables.
  *
  * A table comes with its authorized views, policies and locality groups. If it keeps its ID, its
  * materialized views come too, and their fills may outlast the call. A whole restore also adds
@@ -161,7 +163,8 @@ struct base_status bak_abandon(struct ch_env *env, const struct bak_cell *cell,
                                const struct bak_options *options) CH_WAITS BASE_MUST_CHECK;
 
 /* Deletes a backup, and all chunks that no backup needs. While another backup is being made, chunks
- * stay: *kept is true, and the next call removes them. */
+ * stay: *kept is true, and the next call removes them. It deletes nothing from a target
+ * that has a backup which fails bak_level_check. */
 struct base_status bak_delete(struct bak_store *store, const char *name,
                               bool *kept) CH_WAITS BASE_MUST_CHECK;
 

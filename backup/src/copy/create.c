@@ -10,6 +10,9 @@
 #include <time.h>
 
 #include "chassis/background.h"
+#include "chassis/levels.h"
+#include "chassis/naming.h"
+#include "chassis/version.h"
 #include "contents.h"
 #include "damage.h"
 #include "part.h"
@@ -19,6 +22,7 @@
 #include "work.h"
 
 enum { CALL_S = 60 };
+enum { RECORDED_LEVEL = 7 }; /* the first feature level that a manifest records */
 enum { LONG_CHUNKS = 2 };  /* a span that has had so many since it was divided is worth dividing */
 enum { GAP_SEARCHES = 3 }; /* for one span; then its rest counts as unreadable */
 
@@ -378,6 +382,26 @@ static int by_first(const void *a, const void *b)
     return base_bytes_cmp(base_buf_bytes(&left->first), base_buf_bytes(&right->first));
 }
 
+/* The level is read after the rows, because it may have risen while they were read. If it has risen
+ * above this program's, the backup may lack data of the new kinds, so none is made. */
+static CH_WAITS struct base_status level_record(struct creating *c, struct base_arena *arena,
+                                                bak_manifest *manifest)
+{
+    struct ch_name_entry entry;
+    struct base_status status =
+        ch_name_get(c->cell->naming, base_arena_printf(arena, CH_LEVEL_NAME, c->cell->name),
+                    ch_in(c->work.env, CALL_S * CH_S), arena, &entry);
+    if (base_failed(status)) /* a cluster of level 1 has no such name */
+        return base_status_wrap(base_status_unless(status, BASE_NOT_FOUND),
+                                "read the cluster's feature level");
+    uint32_t level = (uint32_t)strtoul(base_bytes_cstr(arena, entry.value), NULL, 10);
+    if (level < RECORDED_LEVEL)
+        return BASE_STATUS_OK;
+    manifest->level = level;
+    manifest->version = ch_data_str(ch_version());
+    return ch_level_known("the cluster", level, BASE_BYTES_EMPTY);
+}
+
 static CH_WAITS struct base_status write_manifest(struct creating *c, struct base_arena *arena,
                                                   const struct bak__lease *lease, int64_t begun_us,
                                                   const char **name)
@@ -408,6 +432,7 @@ static CH_WAITS struct base_status write_manifest(struct creating *c, struct bas
             manifest.parts[manifest.n_parts++] = part;
     }
     BASE_TRY(bak__resources_read(c->work.env, c->cell, !one, &c->contents, &manifest));
+    BASE_TRY(level_record(c, arena, &manifest));
     manifest.left_out = c->contents.left_out;
     manifest.n_left_out = c->contents.left_out_count;
     if (!manifest.n_parts && manifest.n_left_out)

@@ -254,6 +254,7 @@ static CH_WAITS struct base_status resources_write(struct reading *r, const bak_
 
 static CH_WAITS struct base_status restore_all(struct reading *r, const bak_manifest *manifest)
 {
+    BASE_TRY(bak_level_check(manifest));
     BASE_TRY(choose(r, manifest));
     if (!r->restore->resume)
         BASE_TRY(all_allowed(r));

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/levels.h"
+#include "chassis/version.h"
 #include "cipher.h"
 #include "lease.h"
 #include "store.h"
@@ -111,6 +113,11 @@ struct base_status bak_manifest_read(struct bak_store *store, const char *name,
 {
     uint8_t digest[BAK__DIGEST];
     return base_status_wrap(read_manifest(store, name, arena, manifest, digest), "backup %s", name);
+}
+
+struct base_status bak_level_check(const bak_manifest *manifest)
+{
+    return ch_level_known("the backup", manifest->level, ch_bytes_of(manifest->version));
 }
 
 struct base_status bak__left_out_status(const bak_manifest *manifest, const char *begin)
@@ -225,13 +232,32 @@ static CH_WAITS struct base_status list_checked(struct bak_store *store, const c
     return BASE_STATUS_OK;
 }
 
+/* A backup of a newer level may depend on any other one, so none is deleted beside it. A manifest
+ * that is damaged for good tells no level, and its backup must remain deletable. */
+static CH_WAITS struct base_status levels_check(struct bak_store *store, const struct listing *all)
+{
+    for (size_t i = 0; i < all->count; i++) {
+        struct base_arena arena = { 0 };
+        bak_manifest *manifest;
+        struct base_status status = bak_manifest_read(store, all->names[i], &arena, &manifest);
+        if (!base_failed(status))
+            status = base_status_wrap(bak_level_check(manifest), "backup %s", all->names[i]);
+        else if (status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED &&
+                 status.code != BASE_CANCELLED)
+            base_status_free(&status);
+        base_arena_free(&arena);
+        BASE_TRY(base_status_wrap(status, "nothing was deleted"));
+    }
+    return BASE_STATUS_OK;
+}
+
 /* A field that this version does not know may name chunks. */
 static bool is_newer(const bak_manifest *manifest)
 {
     for (size_t i = 0; i < manifest->n_parts; i++)
         if (manifest->parts[i]->base.n_unknown_fields)
             return true;
-    return manifest->base.n_unknown_fields > 0;
+    return manifest->base.n_unknown_fields > 0 || manifest->level > ch_program_level();
 }
 
 /* The digests that some backup needs, sorted. */
@@ -341,6 +367,8 @@ struct base_status bak__delete_all(struct bak_store *store, const char *const *n
 {
     struct listing before = { 0 };
     struct base_status status = list_checked(store, names, count, &before);
+    if (!base_failed(status) && count)
+        status = levels_check(store, &before);
     for (size_t i = 0; i < count && !base_failed(status); i++)
         status = base_status_wrap(remove_backup(store, names[i]), "delete backup %s", names[i]);
     if (!base_failed(status)) {

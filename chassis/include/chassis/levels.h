@@ -23,4 +23,13 @@ const struct ch_level *ch_level_find(uint32_t level);
 struct base_status ch_level_known(const char *what, uint32_t level,
                                   struct base_bytes version) BASE_MUST_CHECK;
 
+/* A caller that has only a client endpoint cannot read the cluster's level. It sends this metadata
+ * instead, and the endpoint refuses the call if the cluster is newer than the caller. */
+#define CH_CALLER_LEVEL_KEY "x-strata-caller-level"
+/* That metadata's value for this program, such as "6 1.4.0". */
+struct base_bytes ch_level_and_version(void);
+/* ch_level_known on behalf of the program that has sent `caller` as that value. */
+struct base_status ch_level_known_to(struct base_bytes caller, const char *what, uint32_t level,
+                                     struct base_bytes version) BASE_MUST_CHECK;
+
 #endif

@@ -2,10 +2,12 @@
 #include "chassis/levels.h"
 
 #include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "chassis/version.h"
 
-enum { VERSION_BYTES_MAX = 80 };
+enum { WORD_BYTES_MAX = 80 };
 
 static const struct ch_level levels[] = {
     [7] = { "unreleased", "backups that record their feature level" },
@@ -27,20 +29,45 @@ const struct ch_level *ch_level_find(uint32_t level)
     return level >= 1 && level < sizeof(levels) / sizeof(levels[0]) ? &levels[level] : NULL;
 }
 
+struct base_bytes ch_level_and_version(void)
+{
+    return base_bytes_str(ch_stamp() + strlen(CH_STAMP_MARK));
+}
+
+/* Takes the first word off `text`. The text comes from a file or a peer and goes into a message, so
+ * any byte that cannot be printed ends the word. */
+static struct base_bytes word_take(struct base_bytes *text)
+{
+    struct base_bytes word = { text->data, 0 };
+
+    while (word.len < text->len && word.len < WORD_BYTES_MAX && isgraph(text->data[word.len]))
+        word.len++;
+    *text = word.len < text->len ? base_bytes(text->data + word.len + 1, text->len - word.len - 1)
+                                 : BASE_BYTES_EMPTY;
+    return word;
+}
+
+struct base_status ch_level_known_to(struct base_bytes caller, const char *what, uint32_t level,
+                                     struct base_bytes version)
+{
+    struct base_bytes digits = word_take(&caller), own = word_take(&caller);
+    struct base_bytes wanted = word_take(&version);
+    char number[WORD_BYTES_MAX + 1];
+
+    snprintf(number, sizeof(number), "%.*s", BASE_FMT(digits));
+    unsigned long known = strtoul(number, NULL, 10);
+
+    if (level <= known)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "%s has feature level %u, but this is version %.*s, which knows only "
+                            "the levels up to %lu. Install %s%.*s, and repeat the command with it",
+                            what, level, BASE_FMT(own), known,
+                            wanted.len ? "version " : "a later version that has this level",
+                            BASE_FMT(wanted));
+}
+
 struct base_status ch_level_known(const char *what, uint32_t level, struct base_bytes version)
 {
-    size_t len = 0;
-
-    if (level <= ch_program_level())
-        return BASE_STATUS_OK;
-    /* The version comes from a file or a server, so only its first word is shown. */
-    while (len < version.len && len < VERSION_BYTES_MAX && isgraph(version.data[len]))
-        len++;
-    version.len = len;
-    return base_status_make(BASE_FAILED_PRECONDITION,
-                            "%s has feature level %u, but this is version %s, which knows only the "
-                            "levels up to %u. Install %s%.*s, and repeat the command with it",
-                            what, level, ch_version(), ch_program_level(),
-                            len ? "version " : "a later version that has this level",
-                            BASE_FMT(version));
+    return ch_level_known_to(ch_level_and_version(), what, level, version);
 }

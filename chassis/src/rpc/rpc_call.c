@@ -13,8 +13,10 @@
 #include <string.h>
 
 #include "base/sanitizer.h"
+#include "chassis/levels.h"
 #include "chassis/log.h"
 #include "chassis/usage.h"
+#include "chassis/version.h"
 #include "obs/trace_int.h"
 #include "proto/proto_wire.h"
 #include "http2/http2.h"
@@ -381,6 +383,18 @@ static struct base_status go_elsewhere(struct ch_call *call)
     return base_status_make(BASE_UNAVAILABLE, "the server is stopping");
 }
 
+/* Refuses a command that says that it is older than the cluster (chassis/levels.h). */
+static struct base_status caller_level_check(const struct ch_call *call)
+{
+    const struct ch_metadata *pairs = NULL;
+    size_t count = call->transport->metadata(call->tcall, &pairs);
+    struct base_bytes caller = metadata_of(pairs, count, CH_CALLER_LEVEL_KEY);
+    if (!caller.len)
+        return BASE_STATUS_OK;
+    return ch_level_known_to(caller, "the cluster", ch_cell_level(call->server->env),
+                             base_bytes_str(ch_version()));
+}
+
 static CH_WAITS struct base_status run_admitted(struct ch_call *call, void **reply)
 {
     struct ch_server *server = call->server;
@@ -388,6 +402,8 @@ static CH_WAITS struct base_status run_admitted(struct ch_call *call, void **rep
         ch__call_checked(call, NULL, call->front ? ch__front_enter(call) : ch__access_check(call)));
     if (call->endpoint->internal)
         return run_handler(call, reply);
+    if (call->front) /* after the key's check, so an unauthenticated client learns no version */
+        BASE_TRY(caller_level_check(call));
     if (call->front && call->transport == &ch__http2_transport &&
         ch__client_should_reconnect(server, ch_call_peer(call)))
         ch__http2_ask_to_reconnect(call->tcall);

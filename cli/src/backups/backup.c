@@ -96,8 +96,24 @@ static CH_WAITS struct base_status create(struct backing *b)
     return bak_create(b->store, &b->cell, &b->options.options, b->arena, &b->name);
 }
 
+/* A backup of a newer level may have chunks that this version cannot find. */
+static CH_WAITS struct base_status warn_if_newer(struct backing *b)
+{
+    bak_manifest *manifest;
+
+    BASE_TRY(bak_manifest_read(b->store, b->name, b->arena, &manifest));
+    struct base_status status = bak_level_check(manifest);
+
+    if (base_failed(status))
+        fprintf(stderr, "strata: warning: this check may be incomplete: %s\n",
+                base_status_text(&status));
+    base_status_free(&status);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status verify(struct backing *b)
 {
+    BASE_TRY(warn_if_newer(b));
     BASE_TRY(bak_verify(b->store, b->name, &b->options.options));
     return base_status_wrap(bak_check_complete(b->store, b->name), "no chunk is damaged");
 }
@@ -656,6 +672,7 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
     "all writes since they jumped." }
 // clang-format on
 #define LIVE (CLI_CLUSTER | CLI_TIMED)
+#define COPIES (LIVE | CLI_KNOWS_LEVEL | CLI_ANNOUNCED)
 
 static const struct cli_flag key_only[] = { CLI_FLAG_KEY,  HIDDEN_RATE,     HIDDEN("--resume"),
                                             CLI_FLAG_JSON, HIDDEN("--yes"), { 0 } };
@@ -667,7 +684,7 @@ const struct cli_command cli_backup_commands[] = {
                  "projects/P/instances/I/tables/T. If --as gives only the ID of a database, it is "
                  "in the project of --database." },
     { "backup create", "TARGET", "Back up the running cluster", "backup create /mnt/backups",
-      create_run, LIVE | CLI_ANNOUNCED,
+      create_run, COPIES,
       CLI_FLAGS(DATABASE, TABLE, { "--at", CLI_TEXT, "TIME", "Read the database as of this time." },
                 SKEW_YES, CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON, HIDDEN("--resume")) },
     { "backup list", "TARGET", "List the backups", "backup list /mnt/backups", list_run, CLI_TIMED,
@@ -676,7 +693,7 @@ const struct cli_command cli_backup_commands[] = {
       "backup verify /mnt/backups", verify_run, CLI_TIMED,
       CLI_FLAGS(CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON, HIDDEN("--resume"), HIDDEN("--yes")) },
     { "backup restore", "TARGET [BACKUP]", "Restore a backup, by default the newest",
-      "backup restore /mnt/backups", restore_run, LIVE | CLI_ANNOUNCED,
+      "backup restore /mnt/backups", restore_run, COPIES,
       CLI_FLAGS(DATABASE, TABLE,
                 { "--as", CLI_TEXT, "NAME",
                   "Restore what --database or --table names under this new name." },
@@ -688,14 +705,13 @@ const struct cli_command cli_backup_commands[] = {
       CLI_FLAGS({ CLI_FLAG_DATABASE("The database"), .required = true }, CLI_FLAG_PROJECT,
                 CLI_FLAG_YES, HIDDEN_RATE, HIDDEN("--resume"), CLI_FLAG_JSON) },
     { "backup clone", NULL, "Copy a database as it was at an earlier time",
-      "backup clone --database shop/orders --at 90m --as old-orders", clone_run,
-      LIVE | CLI_ANNOUNCED,
+      "backup clone --database shop/orders --at 90m --as old-orders", clone_run, COPIES,
       CLI_FLAGS({ CLI_FLAG_DATABASE("The database to read"), .required = true }, CLI_FLAG_PROJECT,
                 { "--at", CLI_TEXT, "TIME", "The point in time.", .required = true },
                 { "--as", CLI_TEXT, "DATABASE", "The new database.", .required = true }, RESUME,
                 REPLACE, SKEW_YES, CLI_FLAG_RATE, CLI_FLAG_JSON) },
     { "backup abandon", NULL, "Give up an unfinished restore or clone, and keep what it wrote",
-      "backup abandon --database shop/old-orders", abandon_run, LIVE | CLI_ANNOUNCED,
+      "backup abandon --database shop/old-orders", abandon_run, COPIES,
       CLI_FLAGS({ CLI_FLAG_DATABASE("The unfinished database") }, CLI_FLAG_PROJECT,
                 { "--table", CLI_TEXT, "NAME", "The unfinished table." }, CLI_FLAG_YES, HIDDEN_RATE,
                 HIDDEN("--resume"), CLI_FLAG_JSON) },

@@ -8,6 +8,7 @@
 #include "backups.h"
 #include "base/units.h"
 #include "clustermgr/job.h"
+#include "common/level.h"
 #include "console/operations.h"
 
 #define BAD(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
@@ -236,6 +237,7 @@ static CH_WAITS struct base_status set(struct cli *cli, const struct cli_args *a
     bak_schedule usual = STRATA__BACKUP__V1__SCHEDULE__INIT, *schedule;
     struct bak_plan plan = { 0 };
 
+    BASE_TRY(cli_level_check(cli));
     usual.every_s = DAY_S;
     usual.offset_s = 2 * HOUR_S;
     usual.keep_s = 7 * DAY_S;

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/search.h"
 #include "chassis/fiber.h"
+#include "common/level.h"
 #include "common/missing.h"
 #include "common/origin.h"
 #include "common/paths.h"
@@ -305,6 +306,8 @@ static CH_WAITS int check_run(struct cli *cli, const struct cli_args *args)
         if (code != CLI_OK)
             return code;
     }
+    if (options.repair && cli_exit(cli, cli_level_check(cli)) != CLI_OK)
+        return CLI_FAILED;
     if (options.repair)
         cli_announce(cli, args);
     return cli_check(cli, &options);
@@ -351,6 +354,6 @@ const struct cli_command cli_check_commands[] = {
                 { CLI_FLAG_DATABASE("Only this database, such as (default)") }, CLI_FLAG_JSON),
       .details = "It is safe while clients write. The exit code is 1 if a problem remains." },
     { "check accept", NULL, "Accept the damage that a recovery found, and delete the files it kept",
-      "check accept", accept_run, CLI_CLUSTER | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },
+      "check accept", accept_run, CLI_KNOWS_LEVEL | CLI_RUNNING, CLI_FLAGS(CLI_FLAG_YES) },
     { 0 },
 };

@@ -62,7 +62,10 @@ enum cli_traits {
     CLI_SHARED_FLAGS = 1 << 8,
     CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it; its own switches count */
     CLI_READS_STDIN = 1 << 10,      /* its word may be "-" */
-    CLI_ANNOUNCED = 1 << 11         /* call cli_announce first */
+    CLI_ANNOUNCED = 1 << 11,        /* call cli_announce first */
+    /* Load the cluster, and refuse one of a feature level that this command does not know. Every
+     * subcommand that repairs, recovers, backs up, restores or copies needs this. */
+    CLI_KNOWS_LEVEL = 1 << 12 | CLI_CLUSTER
 };
 
 struct cli;

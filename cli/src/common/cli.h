@@ -119,6 +119,8 @@ const char *cli_context_path(struct cli *cli, const char *name);
 bool cli_context_name_is_good(const char *name);
 
 /* ---- talking to the cell (rpc.c) ---- */
+/* The path of the file that lists all zones. "": a local cluster has no zones. */
+const char *cli_zones_file(struct cli *cli);
 /* The cell for the questions of console/. Lent until the command enters another cell. */
 struct console_cell *cli_observed(struct cli *cli);
 /* The address of the job `console`, or how to get a console without it. */

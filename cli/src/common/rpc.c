@@ -11,13 +11,18 @@
 #include "console/cell.h"
 #include "grpc/health/v1/health.strata.h"
 
+const char *cli_zones_file(struct cli *cli)
+{
+    return !*cli->cell.zones && cli_is_fleet(cli)
+               ? base_arena_printf(&cli->arena, "%s/zones", cli_credentials_dir(cli))
+               : cli->cell.zones;
+}
+
 struct console_cell *cli_observed(struct cli *cli)
 {
     if (cli->observed)
         return cli->observed;
-    const char *zones = !*cli->cell.zones && cli_is_fleet(cli)
-                            ? base_arena_printf(&cli->arena, "%s/zones", cli_credentials_dir(cli))
-                            : cli->cell.zones;
+    const char *zones = cli_zones_file(cli);
 
     cli->observed = console_cell_new(cli->env, cli->cell.cell, cli_master_addresses(cli));
     if (*zones) /* a shard may be led from another zone */

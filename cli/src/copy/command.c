@@ -110,6 +110,7 @@ static CH_WAITS int copy_command(struct cli *cli, const struct cli_args *args)
 
     if (failed)
         return failed;
+    copy.source.knows_level = copy.target.knows_level = copy.mode == COPY_WRITE;
     struct base_status status = copy_side_open(&copy.source);
 
     if (!base_failed(status))

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "base/backoff.h"
+#include "chassis/levels.h"
 #include "chassis/net.h"
 
 enum {
@@ -149,7 +150,7 @@ static CH_WAITS struct base_status quota_wait(struct copy_side *side,
 
 struct call {
     struct copy_host *host;
-    struct ch_metadata pairs[3];
+    struct ch_metadata pairs[4];
     struct ch_call_options options;
     struct base_bytes authorization; /* as it was sent */
 };
@@ -179,6 +180,8 @@ static CH_WAITS struct base_status call_begin(struct copy_side *side,
     if (credentials->quota_project)
         call->pairs[count++] = (struct ch_metadata){ "x-goog-user-project",
                                                      base_bytes_str(credentials->quota_project) };
+    if (side->knows_level)
+        call->pairs[count++] = (struct ch_metadata){ CH_CALLER_LEVEL_KEY, ch_level_and_version() };
     call->options = (struct ch_call_options){ .deadline = ch_in(side->cli->env, CALL_S * CH_S),
                                               .metadata = call->pairs,
                                               .metadata_count = count };

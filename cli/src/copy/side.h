@@ -28,6 +28,9 @@ struct copy_side {
     } hosts[COPY_HOSTS];
     struct copy_pace admin_reads, admin_writes;
     bool answered; /* until then a call is retried only briefly, since the address may be wrong */
+    /* Each call tells this command's feature level, so that a newer cluster refuses it, also one
+     * that is upgraded during the copy. Other servers ignore that header. */
+    bool knows_level;
     struct cli_source entities; /* Datastore only; as the latest survey found it */
 };
 

@@ -329,7 +329,8 @@ static CH_WAITS int export_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_export_commands[] = {
     { "export", "PATH", "Write a snapshot of entities to files", "export cities.csv --kinds City",
-      export_run, CLI_DB_TRAITS | CLI_TIMED, CLI_FLAGS(CLI_FLAG_KINDS, CLI_FLAG_JSON), cli_db_flags,
+      export_run, CLI_DB_TRAITS | CLI_TIMED | CLI_KNOWS_LEVEL,
+      CLI_FLAGS(CLI_FLAG_KINDS, CLI_FLAG_JSON), cli_db_flags,
       "PATH is a .jsonl, .csv or .tsv file, or a directory or s3://BUCKET/PATH for Google's export "
       "format. Without "
       "--namespace, CSV and TSV get the default namespace, and the other formats get all." },

@@ -515,7 +515,7 @@ static CH_WAITS int import_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_import_commands[] = {
     { "import", "PATH", "Store the entities of local files", "import cities.csv --kind City",
-      import_run, CLI_DB_TRAITS | CLI_READS_STDIN,
+      import_run, CLI_DB_TRAITS | CLI_READS_STDIN | CLI_KNOWS_LEVEL,
       CLI_FLAGS(
           { "--kind", CLI_TEXT, "KIND", "The kind of rows that have no full key." },
           { "--key", CLI_TEXT, "COLUMN", "The column of IDs or names." },

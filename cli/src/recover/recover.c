@@ -150,7 +150,7 @@ const struct cli_command cli_recover_commands[] = {
       .details = "It changes nothing. The exit code is 1 if something is wrong." },
     { "recover shard", "N", "Rebuild a shard that has lost most or all of its Raft logs",
       "recover shard 2 --dry-run", cli_recover_shard_command,
-      CLI_CLUSTER | CLI_RUNNING | CLI_ANNOUNCED, CLI_FLAGS(CLI_RECOVER_FLAGS),
+      CLI_KNOWS_LEVEL | CLI_RUNNING | CLI_ANNOUNCED, CLI_FLAGS(CLI_RECOVER_FLAGS),
       .details = "It may lose acknowledged writes." },
     { "recover cluster", NULL, "Make a working cluster of the machines and logs that are left",
       "recover cluster --lost m2,m3 --dry-run", cli_recover_cluster, CLI_THIS_HOST,

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "chassis/levels.h"
+
 enum { PATIENCE_S = 60, WATCH_S = 3 };
 
 /* The version that most machines run. "": none is known. */
@@ -235,8 +237,14 @@ static CH_WAITS struct base_status finish(struct cli_upgrade *upgrade, bool yes)
         BASE_TRY(cli_record_write(upgrade->cli, record));
     }
     BASE_TRY(prune(upgrade));
-    record->level = level;
-    return cli_level_write(upgrade->cli, level);
+    BASE_TRY(cli_level_write(upgrade->cli, level));
+    while (record->level < level) {
+        const struct ch_level *reached = ch_level_find(++record->level);
+
+        if (reached) /* this command may be older than the cluster */
+            printf("level %u enables: %s\n", record->level, reached->features);
+    }
+    return BASE_STATUS_OK;
 }
 
 /* ---- the subcommands ---- */

@@ -268,6 +268,44 @@ Test(backup_faults, rows_that_wait_for_their_drop_are_left_out)
     tell(prefix_ended, 1);
 }
 
+/* ---- feature levels ---- */
+
+static CH_WAITS const bak_manifest *manifest_at_level(const char *level)
+{
+    bak_manifest *manifest;
+    names_double_publish(world->zones[0].names, "/local/settings/level", level, true);
+    OK(bak_manifest_read(store, back_up(SHOP), &arena, &manifest));
+    return manifest;
+}
+
+static void level_rises(void *self, const struct bak_progress *progress)
+{
+    names_double_publish(world->zones[0].names, "/local/settings/level", "8", true);
+}
+
+static void levels_recorded(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const char *name;
+    char **names;
+    size_t count;
+    cr_assert_lt(ch_message_level(&manifest_at_level("6")->base), 7);
+    cr_assert_eq(manifest_at_level("7")->level, 7);
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "the cluster has feature level 8",
+               bak_create(store, &cell, &(struct bak_options){ SHOP, .tell = level_rises }, &arena,
+                          &name));
+    OK(bak_list(store, &arena, &names, &count));
+    cr_assert_eq(count, 2);
+}
+
+/* Below level 7 the cluster may return to 1.4.0, which frees no chunks beside an unknown field. A
+ * backup that an upgrade overtakes may lack the new kinds of data. */
+Test(backup_faults, a_backup_records_its_level_from_7_and_only_a_known_one)
+{
+    world_stamp = CH_STAMP_MARK "7 test";
+    tell(levels_recorded, 1);
+}
+
 /* ---- rows that a recovery has lost ---- */
 
 static void lose_rows(void *self, const struct bak_progress *progress)

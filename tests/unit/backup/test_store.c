@@ -6,6 +6,7 @@
 
 #include "backup/key.h"
 #include "chassis/sim.h"
+#include "chassis/version.h"
 #include "seeds.h"
 #include "store/lease.h"
 #include "ok.h"
@@ -413,6 +414,35 @@ static void newer(void *env)
     OK(bak_delete(store, "b", &kept));
     cr_assert_eq(chunks_on_disk(store), 0);
     bak_store_close(store);
+}
+
+static void newer_level(void *env)
+{
+    CH_FIBER_ENTRY();
+    bak_manifest manifest = STRATA__BACKUP__V1__MANIFEST__INIT;
+    struct bak_store *store;
+    bool kept, there;
+    OK(make(env, &(struct maker){ .name = "a" }));
+    OK(bak_store_open(env, TARGET, NULL, &store));
+    manifest.level = ch_program_level() + 1;
+    manifest.version = ch_data_str("9.1.0");
+    OK(bak__manifest_write(store, "b", &manifest));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "Install version 9.1.0", bak_delete(store, "a", &kept));
+    FAILS_WITH(BASE_FAILED_PRECONDITION, "Install version 9.1.0", bak_delete(store, "b", &kept));
+    OK(bak__has(store, "backups/b", &there));
+    cr_assert(there);
+    OK(bak__remove(store, "backups/a"));
+    FAILS(BASE_FAILED_PRECONDITION, bak__clean(store, &kept));
+    cr_assert_eq(chunks_on_disk(store), CHUNKS + 2);
+    bak_store_close(store);
+}
+
+Test(backup_store, nothing_is_deleted_beside_a_backup_of_a_newer_level)
+{
+    /* It may depend on other backups and their chunks in ways that this version does not know. */
+    struct ch_sim *sim = ch_sim_new(ch_sim_seed(1));
+    ch_sim_do(sim, newer_level, ch_sim_tester_env(sim), 600 * CH_S);
+    ch_sim_free(sim);
 }
 
 Test(backup_store, a_newer_manifest_keeps_all_chunks)

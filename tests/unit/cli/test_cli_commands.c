@@ -190,6 +190,48 @@ Test(commands, whatever_lists_or_shows_takes_json)
     cr_assert(strstr(outcome("machine cordon m2 --json"), "unknown flag --json"));
 }
 
+/* Whoever adds a subcommand must decide whether it could harm a cluster that is newer than itself.
+ * tests/process/cli/older_command.sh runs the ones that could. */
+Test(commands, each_refuses_a_newer_cluster_or_is_known_not_to_need_to)
+{
+    /* These check the level themselves, because they need no running cluster or may only read. */
+    static const char by_themselves[] =
+        "|backup delete|backup schedule|check|copy bigtable|copy datastore|recover cluster|";
+    /* These neither repair, recover, back up, restore nor copy data. */
+    static const char harmless[] =
+        "|admin delete|admin list|admin recover|admin rotate-key|admin token|audit|"
+        "authority issue|authority new|backup history|backup keygen|backup list|backup verify|ca|"
+        "ca cancel|ca finish|ca rotate|ca switch|cluster init|complete|completion|console|"
+        "context|context delete|context join|context list|context use|credentials create|"
+        "credentials delete|credentials list|database create|database delete|database list|"
+        "database protect|delete|down|emulator|entity-groups|entity-groups move|env|events|"
+        "export-bucket|get|gql|hot|index delete|index list|index load|index yaml|job kill|"
+        "job list|job scale|job show|job submit|job update|kill|locks|logs|machine cordon|"
+        "machine drain|machine forget|machine join|machine list|machine maintenance|"
+        "machine replace|machine rotate-key|machine start|machine stop|machine token|"
+        "machine uncordon|machine-init|manual|map|masters|masters add|masters count|masters etcd|"
+        "masters move-lead|masters remove|metrics|monitor create|monitor delete|monitor list|"
+        "names|new-service|operations|operations cancel|operations list|operations show|"
+        "operations watch|page|prices|prices load|project list|prometheus|prometheus set|"
+        "prometheus unset|ps|put|queries|quota|quota delete|quota list|quota set|recover|sample|"
+        "scaling|scaling off|scaling on|setting|setting delete|setting list|setting set|shards|"
+        "shards add|shards limit|shards move|shards servers|slow|sql|status|table create|"
+        "table deleted|table discard|table list|table locality|table merge|table move|"
+        "table split|table tablets|tls|tls set|tls unset|trace|up|upgrade|upgrade finish|"
+        "upgrade rollback|upgrade status|usage|version|why|zone heal|zone partition|zone remove|"
+        "zone start|zone stop|zone-relay|zones|zones connect|";
+
+    for (const struct cli_command **at = all(); *at; at++) {
+        const char *name = base_arena_printf(&arena, "|%s|", (*at)->name);
+        bool listed = strstr(by_themselves, name) || strstr(harmless, name);
+        bool refuses = ((*at)->traits & CLI_KNOWS_LEVEL) == CLI_KNOWS_LEVEL;
+
+        expect(!cli_is_runnable(*at) || refuses != listed, (*at)->name,
+               "needs either CLI_KNOWS_LEVEL or a place in a list of this test");
+    }
+    cr_assert_eq(findings, 0);
+}
+
 static const char *database_of(const char *flags)
 {
     struct parsed parsed = parse(cli_commands, base_arena_printf(&arena, "get K/1 %s", flags));

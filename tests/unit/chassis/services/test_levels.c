@@ -91,3 +91,17 @@ Test(levels, a_refusal_says_which_version_to_install)
     refusal_expect("1.2.0\x1b[2J", "Install version 1.2.0,");
     refusal_expect("", "Install a later version that has this level,");
 }
+
+static enum base_code caller_judge(const char *caller)
+{
+    return base_status_drop(ch_level_known_to(base_bytes_str(caller), "it", 3, BASE_BYTES_EMPTY));
+}
+
+Test(levels, a_server_judges_by_the_level_of_its_caller)
+{
+    cr_assert(base_bytes_eq_str(ch_level_and_version(), "3 1.1.0"));
+    cr_assert_eq(caller_judge("3 1.1.0"), BASE_OK);
+    cr_assert_eq(caller_judge("12"), BASE_OK);
+    cr_assert_eq(caller_judge("2 1.0.0"), BASE_FAILED_PRECONDITION);
+    cr_assert_eq(caller_judge("\n"), BASE_FAILED_PRECONDITION);
+}

@@ -1,0 +1,15 @@
+/* level.h: keeps a command away from a cluster that is newer than the command (ADR 13). */
+#ifndef CLI_LEVEL_H
+#define CLI_LEVEL_H
+
+#include "cli.h"
+
+/* FAILED_PRECONDITION: the cluster or a connected zone has a feature level that this command does
+ * not know. The text says which version to install. It also fails if the cluster's own level cannot
+ * be read. Another zone that does not answer is passed over, because it may be lost for good.
+ *
+ * main.c calls this for a subcommand with CLI_KNOWS_LEVEL. One that changes data only with certain
+ * arguments calls it itself. */
+struct base_status cli_level_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+
+#endif
