@@ -9,7 +9,7 @@
 #include "rows.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "tablet/writer.h"
-#include "txlayer/ended.h"
+#include "queryapi/ended_ids.h"
 
 #define ADMIN_METHOD(NAME)                                       \
     (&google__bigtable__admin__v2__bigtable_table_admin__service \
@@ -54,11 +54,18 @@ static CH_WAITS struct base_status read_database(struct ch_env *env, const struc
     struct txn_page page = { .more = true };
     struct base_status status = BASE_STATUS_OK;
     bool wanted = true;
+    scan.common = txn_ended_key().key;
     for (size_t turn = 0; page.more && wanted && !base_failed(status); turn ^= 1) {
         ch_time began = ch_now(env);
         base_arena_reset(&pages[turn]);
-        status = txn_scan_live(cell->txn, database, timestamp, &scan, ch_in(env, PAGE_S * CH_S),
-                               &pages[turn], &page);
+        struct qry_database d = { .env = env,
+                                  .txn = cell->txn,
+                                  .name = database,
+                                  .deadline = ch_in(env, PAGE_S * CH_S),
+                                  .arena = &pages[turn] };
+        status = txn_scan_live(d.txn, d.name, timestamp, &scan, d.deadline, d.arena, &page);
+        if (!base_failed(status))
+            status = qry_ended_ids_fail(d, &page, NULL);
         ch_background_rest(began, BAK__WORKERS);
         for (size_t i = 0; !base_failed(status) && wanted && i < page.count; i++)
             wanted = fn(self, page.rows[i].key, page.rows[i].value);

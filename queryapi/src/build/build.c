@@ -361,13 +361,6 @@ static CH_WAITS struct base_status remove_page(void *self, struct qry_page *page
     return BASE_STATUS_OK;
 }
 
-bool qry_index_has_ended(const struct txn_ended *ended, uint64_t id)
-{
-    uint8_t prefix[9] = { QRY_ROWS_COMPOSITE };
-    base_put_be64(prefix + 1, id);
-    return txn_ended_find(ended, base_bytes(prefix, sizeof(prefix))) != NULL;
-}
-
 /* Ends the prefix of `scan` if it has more than a page. The scan then finds nothing. */
 static CH_WAITS struct base_status end_if_large(struct build *b, struct txn_scan scan,
                                                 struct base_arena *arena)

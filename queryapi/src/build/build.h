@@ -15,8 +15,8 @@
 #ifndef QUERYAPI_BUILD_H
 #define QUERYAPI_BUILD_H
 
+#include "queryapi/ended_ids.h"
 #include "request/server.h"
-#include "txlayer/ended.h"
 
 enum { QRY_BUILD_PAGE_S = 600 }; /* the deadline of a page */
 
@@ -64,7 +64,6 @@ struct base_status qry_build_walk(struct build *b, struct base_bytes kind, bool 
  * the definitions have changed meanwhile. */
 struct base_status qry_build_remove(struct build *b, const struct qry_index *index,
                                     bool *done) CH_WAITS BASE_MUST_CHECK;
-bool qry_index_has_ended(const struct txn_ended *ended, uint64_t id);
 struct base_status qry_build_reload(struct build *b) CH_WAITS BASE_MUST_CHECK;
 /* Reloads the definitions and finds an index again. NULL: it is gone, or its state has changed. */
 struct base_status qry_build_find(struct build *b, const struct qry_index *of,

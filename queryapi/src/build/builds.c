@@ -183,23 +183,15 @@ static CH_WAITS struct base_status clear_away(struct build *b, struct qry_index 
     return BASE_STATUS_OK;
 }
 
-/* Finds an index in use whose entries the txlayer drops. A recovery leaves one if it loses only the
- * index's deletion. So may a restore by the command of 1.3.0, which keeps the generation. */
-static CH_WAITS struct base_status find_dropped(struct build *b, struct qry_index *dropped)
+/* Stores what the catalog has found, for the servers of older releases, which do not look. */
+static CH_WAITS struct base_status store_ended_id(struct build *b)
 {
-    struct base_arena arena = { 0 };
-    struct txn_ended ended;
-    struct base_status status =
-        txn_ended_get(b->request.server->txn, b->database, b->definitions->read_at,
-                      b->request.deadline, &arena, &ended);
-    for (size_t i = 0; i < b->definitions->count && !base_failed(status); i++) {
-        const struct qry_index *index = &b->definitions->indexes[i];
-        if ((index->state == QRY_INDEX_READY || index->state == QRY_INDEX_BUILDING) &&
-            qry_index_has_ended(&ended, index->id))
-            *dropped = *index;
-    }
-    base_arena_free(&arena);
-    return status;
+    size_t i = 0;
+    while (i < b->definitions->count && b->definitions->indexes[i].id != b->definitions->ended_id)
+        i++;
+    BASE_ASSERT(i < b->definitions->count);
+    struct qry_index index = b->definitions->indexes[i];
+    return change_state(b, &index, QRY_INDEX_FAILED, QRY_ENDED_ID_FAILURE);
 }
 
 static CH_WAITS struct base_status do_all(struct build *b)
@@ -211,11 +203,8 @@ static CH_WAITS struct base_status do_all(struct build *b)
         BASE_TRY(qry_build_reload(b));
         if (b->definitions->filling)
             return BASE_STATUS_OK;
-        struct qry_index dropped = { 0 };
-        BASE_TRY(find_dropped(b, &dropped));
-        if (dropped.id) {
-            BASE_TRY(
-                change_state(b, &dropped, QRY_INDEX_FAILED, "it has the id of a deleted index"));
+        if (b->definitions->ended_id) {
+            BASE_TRY(store_ended_id(b));
             continue;
         }
         const struct qry_index *next = choose(b);

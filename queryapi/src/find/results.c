@@ -47,6 +47,14 @@ static struct base_status plan_with(struct qry_results *r,
     return BASE_STATUS_OK;
 }
 
+/* Whether the definitions are those of the snapshot, which has this version. After a recovery, an
+ * index's id may have ended although the version is the same (queryapi/ended_ids.h). */
+static bool are_current(const struct qry_definitions *definitions, const struct qry_read *read,
+                        uint64_t version)
+{
+    return definitions->version == version && read->ended_at <= definitions->read_at;
+}
+
 /* Which composite indexes are complete depends on the snapshot. So the timestamp is fixed first,
  * and the definitions' version at it is read. Then neither an index that came later is used nor, by
  * outdated definitions, one that is gone. */
@@ -57,7 +65,7 @@ static CH_WAITS struct base_status plan_composite(struct qry_results *r)
     uint64_t version;
     BASE_TRY(qry_read_version(request, r->read, &version));
     BASE_TRY(qry_catalog_get(request, &definitions));
-    if (definitions->version != version && definitions->read_at < r->read->timestamp) {
+    if (!are_current(definitions, r->read, version) && definitions->read_at < r->read->timestamp) {
         qry_definitions_drop(definitions);
         BASE_TRY(qry_catalog_reload(request, &definitions));
     }
@@ -111,7 +119,7 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
         status = r->parts->sorter
                      ? qry_candidates_read_version(&r->parts->sorter->candidates, &version)
                      : qry_walk_read_version(&r->parts->walk, &version);
-        right = !base_failed(status) && version == definitions->version;
+        right = !base_failed(status) && are_current(definitions, r->read, version);
         if (status.code == BASE_DATA_LOSS) /* the index's id may be another index's by now */
             base_status_free(&status);
         ch_sim_probe(r->request->server->env,

@@ -238,6 +238,7 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     struct txn_scan scan = range_left(walk, stream);
     scan.mapping = stream->started ? NULL : walk->mapping;
     scan.common = version ? qry_version_key().key : BASE_BYTES_EMPTY;
+    scan.with_ended = version != NULL;
     struct txn_page page = { .common.unread = true };
     struct base_arena *arena = scan.mapping ? walk->request->arena : &stream->arena;
     if (base_bytes_cmp(scan.start, scan.end) < 0)
@@ -245,8 +246,10 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     take_page(walk, stream, &page);
     stream->cut_short = !stream->ties.plan ? page.count < scan.limit
                                            : stream->ties.left_rows_out && !jumps(walk->plan);
-    if (version)
+    if (version) {
         *version = page.common;
+        walk->read->ended_at = page.ended_at;
+    }
     return BASE_STATUS_OK;
 }
 

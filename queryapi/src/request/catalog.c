@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "chassis/version.h"
+#include "queryapi/ended_ids.h"
 #include "server.h"
 
 struct qry_catalog_entry {
@@ -159,10 +160,13 @@ static CH_WAITS struct base_status load(struct txn_client *txn, const char *data
 {
     struct txn_scan scan = { .start = QRY_VERSION_ROW, .end = QRY_DEFINITIONS_END };
     struct txn_page page = { .more = true };
+    struct qry_database d = { .txn = txn, .name = database, .deadline = deadline, .arena = pages };
+    scan.common = txn_ended_key().key;
     definitions->settings =
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
     while (page.more) {
         BASE_TRY(txn_scan(txn, database, definitions->read_at, &scan, deadline, pages, &page));
+        BASE_TRY(qry_ended_ids_fail(d, &page, &definitions->ended_id));
         for (size_t i = 0; i < page.count; i++)
             BASE_TRY(take_row(definitions, &page.rows[i]));
         definitions->read_at = page.read_at;

@@ -5,7 +5,9 @@
  * timestamp of the version row, which every change of definitions rewrites. A commit reads that row
  * with its entities, so the row is in its read set. If the commit made its index entries from
  * outdated definitions, it fails (commit.c). A query that needs a composite index reads the version
- * at its own timestamp (results.c). */
+ * at its own timestamp (results.c).
+ *
+ * An index whose id has ended is loaded as failed, whatever is stored (queryapi/ended_ids.h). */
 #ifndef QUERYAPI_CATALOG_H
 #define QUERYAPI_CATALOG_H
 
@@ -34,6 +36,7 @@ struct qry_definitions {
     struct base_arena arena;
     struct qry_index *indexes;
     size_t count;
+    uint64_t ended_id; /* of an index that has failed so, but is not stored as failed; or 0 */
     /* The backfills (build/backfill.h). NULL: it has not begun. */
     const struct qry_index *users, *inner_keys;
     unsigned complete;            /* the extras whose backfill is ready */

@@ -3,6 +3,7 @@
 
 #include "chassis/sim.h"
 #include "locks.h"
+#include "txlayer/ended.h"
 
 #define OPTION(type) GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_##type
 #define MODE(type) GOOGLE__DATASTORE__V1__TRANSACTION_OPTIONS__MODE_##type
@@ -245,16 +246,17 @@ struct base_status qry_read_some(struct qry_request *request, struct qry_read *r
 struct base_status qry_read_version(struct qry_request *request, struct qry_read *read,
                                     uint64_t *version)
 {
-    struct txn_key key = qry_version_key();
-    struct txn_value value;
+    const struct txn_key keys[] = { qry_version_key(), txn_ended_key() };
+    struct txn_value values[2];
     uint64_t read_at = 0;
     bool first;
     BASE_TRY(begin_read(request, read, &first));
     struct base_status status =
-        txn_get(request->server->txn, request->database, read->timestamp, &key, 1,
-                request->deadline, request->arena, &value, &read_at);
+        txn_get(request->server->txn, request->database, read->timestamp, keys, 2,
+                request->deadline, request->arena, values, &read_at);
     end_read(read, first, base_failed(status), read_at);
-    *version = base_failed(status) ? 0 : qry_version_of(&value);
+    *version = base_failed(status) ? 0 : qry_version_of(&values[0]);
+    read->ended_at = !base_failed(status) && values[1].found ? values[1].timestamp : 0;
     return status;
 }
 

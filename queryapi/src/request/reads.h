@@ -19,6 +19,7 @@ struct qry_read {
         begun; /* the token of the transaction that the read options asked for, or empty */
     struct txn_page mapped; /* the last page with mapped rows, in the request's arena */
     size_t rows_scanned;    /* of all pages */
+    uint64_t ended_at; /* when an index's id last ended, as read along with the version; or 0 */
 };
 
 /* Whether it belongs to a read-write transaction, which conflicts with the writers of what it has
@@ -48,7 +49,8 @@ struct base_status qry_read_scan(struct qry_request *request, struct qry_read *r
                                  struct txn_page *page) CH_WAITS BASE_MUST_CHECK;
 
 /* Fixes the read's timestamp, if that is still open, and returns the index definitions' version at
- * it. This read is not recorded, because every commit reads the version again. */
+ * it. It also sets `ended_at`. This read is not recorded, because every commit reads the version
+ * again. */
 struct base_status qry_read_version(struct qry_request *request, struct qry_read *read,
                                     uint64_t *version) CH_WAITS BASE_MUST_CHECK;
 

@@ -10,7 +10,7 @@
 #include "chassis/proto.h"
 #include "records.h"
 #include "entity/rows.h"
-#include "txlayer/ended.h"
+#include "queryapi/ended_ids.h"
 
 enum {
     US_A_SECOND = 1000000,
@@ -285,9 +285,12 @@ static CH_WAITS struct base_status rows_read(void *self, struct qry_page *page)
     struct txn_page rows;
     /* Only prefixes of composite indexes end. */
     bool skips = !s->scan.start.len || s->scan.start.data[0] <= QRY_ROWS_COMPOSITE;
+    s->scan.common = skips ? txn_ended_key().key : BASE_BYTES_EMPTY;
     BASE_TRY(skips
                  ? txn_scan_live(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows)
                  : txn_scan(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows));
+    if (skips) /* A copy lacks the ended entries, so it must not get their index as ready. */
+        BASE_TRY(qry_ended_ids_fail(d, &rows, NULL));
     page->items = rows.rows;
     page->count = rows.count;
     page->last = !rows.more;

@@ -12,8 +12,9 @@
 #include "copy/part.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "memory/database.h"
+#include "queryapi/ended_ids.h"
 #include "store/lease.h"
-#include "txlayer/ended.h"
+#include "strata/queryapi/v1/indexes.pb-c.h"
 
 /* These begin on shards 0, 1 and 2. */
 #define USERS "projects/users/databases/(default)"
@@ -304,6 +305,44 @@ Test(backup_faults, a_backup_records_its_level_from_7_and_only_a_known_one)
 {
     world_stamp = CH_STAMP_MARK "7 test";
     tell(levels_recorded, 1);
+}
+
+/* A recovery has lost only the index's deletion. The backup lacks the index's entries. */
+static void index_id_ended(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct txn_key row = { .key = BASE_BYTES_LIT("MX\0\0\0\0\0\0\0\1") };
+    Strata__Queryapi__V1__Index index = STRATA__QUERYAPI__V1__INDEX__INIT;
+    Strata__Queryapi__V1__Index__Property property = STRATA__QUERYAPI__V1__INDEX__PROPERTY__INIT;
+    Strata__Queryapi__V1__Index__Property *properties[] = { &property };
+    uint64_t id[2] = { 1, ++next_id }, at;
+    struct txn_value restored;
+    ProtobufCMessage *decoded;
+    bool done;
+    index.kind = property.name = ch_data_str("A");
+    index.properties = properties;
+    index.n_properties = 1;
+    index.id = 1;
+    index.ready = true;
+    const struct txn_write write = { .key = row, .value = ch_proto_bytes(&arena, &index.base) };
+    const struct txn_commit commit = { .writes = &write,
+                                       .write_count = 1,
+                                       .idempotency_id = base_bytes(id, sizeof(id)) };
+    world_raise_level(world);
+    OK(txn_commit(client, inner_name(SHOP), &commit, soon(), &at));
+    OK(txn_prefix_end(cell.txn, inner_name(SHOP), BASE_BYTES_LIT("C\0\0\0\0\0\0\0\1"), key_of("a"),
+                      0, soon(), &done));
+    OK(bak_restore(store, &cell, back_up(SHOP), &(struct bak_restore){ { SHOP }, COPY }));
+    OK(txn_get(cell.txn, inner_name(COPY), 0, &row, 1, soon(), &arena, &restored, NULL));
+    OK(ch_proto_decode(index.base.descriptor, restored.value, &arena, &decoded));
+    index = *(Strata__Queryapi__V1__Index *)decoded;
+    cr_assert(!index.ready && base_bytes_eq_str(ch_bytes_of(index.failure), QRY_ENDED_ID_FAILURE));
+}
+
+Test(backup_faults, an_index_whose_id_has_ended_is_restored_as_failed)
+{
+    world_stamp = CH_STAMP_MARK "6 test";
+    tell(index_id_ended, 1);
 }
 
 /* ---- rows that a recovery has lost ---- */

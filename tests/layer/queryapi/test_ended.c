@@ -13,6 +13,7 @@ enum { VALUES = 70, LARGE = VALUES * VALUES };
 _Static_assert((int)LARGE > QRY_KIND_PAGE_ROWS, "a large index has more than a page");
 
 #define MUTATE(what) "{'mode':'NON_TRANSACTIONAL','mutations':[{" what "}]}"
+#define WHY "the id of a deleted index"
 #define KEY "{'path':[{'kind':'A','id':1}]}"
 
 const char *ch_stamp(void)
@@ -158,6 +159,132 @@ BED_TEST(an_index_fails_if_a_recovery_has_left_it_with_an_ended_id)
     end_first_id(t);
     OK(qry_builds_note((struct qry_database){ t->env, t->server->txn, "p/", CH_NEVER, &t->arena }));
     pass(t, 60 * CH_S);
-    cr_assert(strstr(bed_json(t, bed_call(t, LIST_INDEXES, "{}")), "the id of a deleted index"));
+    cr_assert(strstr(bed_json(t, bed_call(t, LIST_INDEXES, "{}")), WHY));
+    struct txn_page stored = bed_rows(t, t->server->txn, "p/", "MX", "MX\1");
+    cr_assert(memmem(stored.rows[0].value.data, stored.rows[0].value.len, WHY, strlen(WHY)),
+              "older servers read only the stored state");
     cr_assert_eq(load(t), 2);
+}
+
+/* ---- before the builder has visited such an index ---- */
+
+#define QUERY                                                                                  \
+    "{'kind':[{'name':'A'}],'filter':{'propertyFilter':{'property':{'name':'a'},'op':'EQUAL'," \
+    "'value':{'integerValue':1}}},'order':[{'property':{'name':'b'}}]}"
+#define COUNT "{'nestedQuery':" QUERY ",'aggregations':[{'count':{}}]}"
+#define NO_INDEX "no matching index"
+
+/* Returns the requests to the txlayer. */
+static CH_WAITS uint64_t query_finds_the_entity(struct bed *t, const char *options)
+{
+    uint64_t before = t->store.gets + t->store.scans;
+    const qry_run_query_reply *reply = bed_call(t, RUN_QUERY, "{%s'query':" QUERY "}", options);
+    cr_assert_eq(reply->batch->n_entity_results, 1);
+    return t->store.gets + t->store.scans - before;
+}
+
+/* Leaves the server with the ready index in its cache, and without a builder. */
+static CH_WAITS void cache_the_index(struct bed *t)
+{
+    populate(t, "6", 3);
+    while (t->server->builds)
+        pass(t, CH_S);
+    query_finds_the_entity(t, "");
+}
+
+/* The definitions and their version stay as the server has cached them. */
+static CH_WAITS void lose_the_deletion(struct bed *t)
+{
+    cache_the_index(t);
+    end_first_id(t);
+}
+
+static const char *read_time_now(struct bed *t)
+{
+    return base_arena_printf(&t->arena, "'readOptions':{'readTime':%s},",
+                             bed_json(t, qry_time_of(&t->arena, t->store.last)));
+}
+
+static CH_WAITS void query_is_refused(struct bed *t, const char *options)
+{
+    bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, NO_INDEX, "{%s'query':" QUERY "}", options);
+}
+
+BED_TEST(a_cached_index_with_an_ended_id_answers_no_query)
+{
+    t->store.plain_answers = true;
+    lose_the_deletion(t);
+    query_is_refused(t, "");
+}
+
+BED_TEST(a_cached_index_with_an_ended_id_answers_no_aggregation)
+{
+    t->store.plain_answers = true;
+    lose_the_deletion(t);
+    bed_fails(t, AGGREGATE, BASE_FAILED_PRECONDITION, NO_INDEX, "{'aggregationQuery':" COUNT "}");
+}
+
+BED_TEST(a_cached_index_with_an_ended_id_answers_in_no_transaction)
+{
+    lose_the_deletion(t);
+    query_is_refused(t, "'readOptions':{'newTransaction':{}},");
+}
+
+BED_TEST(a_cached_index_with_an_ended_id_is_in_no_plan)
+{
+    lose_the_deletion(t);
+    query_is_refused(t, "'explainOptions':{},");
+}
+
+BED_TEST(an_ended_id_is_noticed_also_if_no_row_comes_along_with_a_page)
+{
+    lose_the_deletion(t);
+    t->store.only_scans = true;
+    query_is_refused(t, "");
+}
+
+BED_TEST(a_cached_index_answers_only_for_the_past_before_its_id_ended)
+{
+    cache_the_index(t);
+    const char *before = read_time_now(t);
+    end_first_id(t);
+    query_finds_the_entity(t, before);
+    query_is_refused(t, read_time_now(t));
+}
+
+BED_TEST(a_new_server_sees_an_index_with_an_ended_id_as_failed)
+{
+    lose_the_deletion(t);
+    bed_restart(t);
+    query_is_refused(t, "");
+    cr_assert(strstr(bed_json(t, bed_call(t, LIST_INDEXES, "{}")), WHY));
+    cr_assert_eq(load(t), 2);
+    query_finds_the_entity(t, "");
+}
+
+/* Both skip the ended range, so they find none of the index's entries. */
+BED_TEST(neither_a_check_nor_a_clone_takes_an_index_with_an_ended_id_for_ready)
+{
+    struct qry_definitions *cloned;
+    lose_the_deletion(t);
+    check(t);
+    cloned_rows(t);
+    OK(qry_definitions_read(t->server->txn, "p/copy", 0, CH_NEVER, &cloned));
+    cr_assert_eq(cloned->indexes[0].state, QRY_INDEX_FAILED);
+    qry_definitions_drop(cloned);
+}
+
+BED_TEST(watching_for_ended_ids_costs_a_query_no_request)
+{
+    bool done;
+    t->store.plain_answers = true;
+    cache_the_index(t);
+    uint64_t cached = query_finds_the_entity(t, "");
+    cr_assert_eq(cached, 1);
+    qry_catalog_free(&t->server->catalog);
+    cr_assert_eq(query_finds_the_entity(t, ""), cached + 1, "one scan loads the definitions");
+    OK(txn_prefix_end(t->server->txn, "p/", BASE_BYTES_LIT("C\0\0\0\0\0\0\0\2"), qry_version_key(),
+                      0, CH_NEVER, &done));
+    query_finds_the_entity(t, ""); /* It loads them once more, because another id has ended. */
+    cr_assert_eq(query_finds_the_entity(t, ""), cached);
 }

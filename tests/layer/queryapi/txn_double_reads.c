@@ -1,5 +1,6 @@
 /* txn_double_reads.c: the double's gets and scans, with the answers that it draws
  * (txn_double.h). */
+#include "client/ended.h"
 #include "client/mapping.h"
 #include "txn_double_int.h"
 
@@ -86,6 +87,10 @@ static void read_along(struct double_store *store, const char *database,
         return;
     if (scan->common.len && !draw_one_in(draws, 4))
         page->common = value_at(store, database, scan->common, page->read_at, arena);
+    if (scan->with_ended && (!scan->common.len || !page->common.unread)) {
+        struct txn_value ended = value_at(store, database, TXN__ENDED_KEY, page->read_at, arena);
+        page->ended_at = ended.found ? ended.timestamp : 0;
+    }
     page->mapped_count = scan->mapping ? page->count : 0;
     if (draw_one_in(draws, 4))
         page->mapped_count = draw_below(draws, page->mapped_count + 1);

@@ -238,6 +238,22 @@ static void end_one(void *prefix)
                               BASE_ABORTED));
 }
 
+/* A scan must tell when something last ended, and still bring its common row. */
+static CH_WAITS uint64_t ended_at(uint64_t at)
+{
+    const struct txn_key key = txn_ended_key();
+    const struct txn_scan scan = { .start = BASE_BYTES_LIT("c"),
+                                   .common = BASE_BYTES_LIT("*none"),
+                                   .with_ended = true };
+    struct txn_page page;
+    struct txn_value row;
+    OK(txn_scan(client, "db", at, &scan, soon(), &arena, &page));
+    OK(txn_get(client, "db", page.read_at, &key, 1, soon(), &arena, &row, NULL));
+    cr_assert(!page.common.unread && !page.common.found);
+    cr_assert_eq(page.ended_at, row.found ? row.timestamp : 0);
+    return page.ended_at;
+}
+
 static void prefixes(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -259,6 +275,8 @@ static void prefixes(void *arg)
         cr_assert(end("ab") && end("ab") && end("ab2"));
         OK(txn_ended_get(client, "db", 0, soon(), &arena, &ended));
         cr_assert_eq(ended.count, 2);
+        cr_assert_gt(ended_at(0), before);
+        cr_assert_lt(ended_at(before), before);
         pass(RETAINED_S);
         cr_assert_gt(stored(0), LARGE);
         uint64_t read = counts(0).rows_read;

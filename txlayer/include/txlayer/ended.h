@@ -27,6 +27,9 @@ struct txn_ended {
 struct base_status txn_ended_get(struct txn_client *client, const char *database,
                                  uint64_t timestamp, ch_time deadline, struct base_arena *arena,
                                  struct txn_ended *ended) CH_WAITS BASE_MUST_CHECK;
+/* A common row that is written whenever something ends. Until it exists, nothing has ended. Its
+ * value is the txlayer's own. */
+struct txn_key txn_ended_key(void);
 /* The range that has the key, or NULL. */
 const struct txn_range *txn_ended_find(const struct txn_ended *ended, struct base_bytes key);
 

@@ -121,6 +121,7 @@ struct txn_scan {
     struct base_bytes common;          /* the key of a common row, or empty */
     const struct txn_mapping *mapping; /* or NULL */
     bool no_timestamps; /* the rows' timestamps may be 0, which makes a bulk scan cheaper */
+    bool with_ended;    /* asks for the page's `ended_at` */
 };
 struct txn_page {
     struct txn_row *rows; /* in the scan's order; in its arena, like `next` */
@@ -135,6 +136,9 @@ struct txn_page {
     struct base_bytes *mapped_keys;
     struct txn_value *mapped;
     size_t mapped_count;
+    /* The timestamp of the row txn_ended_key() (ended.h), if the scan has asked for it. It is 0 if
+     * there is no such row, if a `common` row is unread, and from txservers up to 1.4.0. */
+    uint64_t ended_at;
 };
 struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
                             const struct txn_scan *scan, ch_time deadline, struct base_arena *arena,

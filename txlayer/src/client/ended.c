@@ -30,6 +30,11 @@ const struct txn_range *txn_ended_find(const struct txn_ended *ended, struct bas
 
 /* ---- reading ---- */
 
+struct txn_key txn_ended_key(void)
+{
+    return (struct txn_key){ .key = TXN__ENDED_KEY };
+}
+
 struct base_status txn__ended_decode(struct base_bytes value, struct base_arena *arena,
                                      struct txn_ended *ended)
 {

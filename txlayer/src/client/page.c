@@ -145,7 +145,8 @@ struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *repl
                                .more = reply->more,
                                .next = ch_bytes_of(reply->next),
                                .read_at = reply->read_at,
-                               .common = { .unread = true } };
+                               .common = { .unread = true },
+                               .ended_at = reply->ended_at };
     if (reply->common)
         page->common = txn__value_of(reply->common);
     if (count_only)

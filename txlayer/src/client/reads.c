@@ -302,6 +302,7 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     if (scan->bulk && !scan->count_only && step < UINT32_MAX)
         request->limit = (uint32_t)step;
     request->with_generation = generation != NULL;
+    request->with_ended = scan->with_ended;
     request->common = ch_data_of(scan->common);
     request->mapping = scan->mapping ? mapping_of(scan->mapping, arena) : NULL;
     request->own = scan->group.len > 0;

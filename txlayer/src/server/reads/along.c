@@ -1,9 +1,10 @@
 /* along.c: makes a scan's reply of its page, and of the rows that the scan asks for along with it,
- * at the page's timestamp: the database's generation, a common row, and the rows that the page's
- * keys map to. */
+ * at the page's timestamp: the database's generation and ended ranges, a common row, and the rows
+ * that the page's keys map to. */
 #include <sys/param.h>
 
 #include "chassis/sim.h"
+#include "client/ended.h"
 #include "client/mapping.h"
 #include "client/page.h"
 #include "message.h"
@@ -86,15 +87,20 @@ struct base_status txn__read_along(struct txn__lead *lead, const scan_request *r
                                    scan_reply *reply)
 {
     struct base_arena *arena = page->arena;
-    Strata__Txlayer__V1__GetOp *op = op_new(request, reply, 2, arena);
+    Strata__Txlayer__V1__GetOp *op = op_new(request, reply, 3, arena);
     Strata__Txlayer__V1__Value **values = NULL;
     if (request->with_generation)
         add_key(op, TXN__GENERATION_KEY, arena);
+    size_t ended = op->n_keys;
+    if (request->with_ended)
+        add_key(op, TXN__ENDED_KEY, arena);
     if (request->common.len)
         add_key(op, ch_bytes_of(request->common), arena);
     if (op->n_keys) {
         BASE_TRY(read_op(lead, op, false, deadline, arena, &values));
         reply->generation = request->with_generation ? values[0] : NULL;
+        reply->ended_at =
+            request->with_ended && values[ended]->found ? values[ended]->timestamp : 0;
         reply->common = request->common.len ? values[op->n_keys - 1] : NULL;
     }
     if (request->count_only) {
