@@ -21,6 +21,9 @@ struct blk_recover_options {
     const char *const *survivors;
     size_t survivor_count;
     bool dry_run; /* only fill in the report */
+    /* The log to recover from, if it is another member's: the directory `log` of that member's
+     * --data-dir, or a copy of it. It is only read. NULL: the log in `dir`. */
+    const char *source;
 };
 
 struct blk_incomplete_file {

@@ -130,7 +130,7 @@ struct base_status blk_master_recover(struct ch_env *env, const struct blk_recov
     struct base_bytes bytes = ch_proto_bytes(arena, &command->base);
     struct con_recovery how = { .self = options->self, .commands = &bytes, .command_count = 1 };
     blk__state_init(&state);
-    struct base_status status = con_survey(env, dir, &survey);
+    struct base_status status = con_survey(env, options->source ? options->source : dir, &survey);
     if (!base_failed(status)) {
         report->damage = survey.damage ? base_arena_strdup(arena, survey.damage) : NULL;
         status = build_state(&survey, &state, report);

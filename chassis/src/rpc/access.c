@@ -83,6 +83,8 @@ static const struct rule rules[] = {
     { "/strata.clustermgr.v1.Roster/Refresh", MACHINES },
     { "/strata.clustermgr.v1.Roster/ListMasters", MACHINES, true },
     { "/strata.clustermgr.v1.Roster/Enroll", SEATED },
+    /* A recovery runs on such a machine, and may have lost the only administrator. */
+    { "/strata.clustermgr.v1.Survivor/", SEATED },
 };
 
 static struct rule rule_of(const char *path, const char *program)

@@ -420,7 +420,9 @@ static void addresses_log(const struct ch__service *service)
 static CH_WAITS struct base_status service_up(struct ch__service *service)
 {
     BASE_TRY(ch__time_follow(service));
-    if (*service->common.front) /* they say who may call it */
+    /* The settings admit further callers of a client endpoint. A clusteragent does not wait for
+     * them, because a recovery calls it while no clustermaster leads. */
+    if (*service->common.front && !service->def->reports_clock)
         BASE_TRY(ch__settings_wait(service));
     struct base_status status = service_start(service);
     if (base_failed(status))

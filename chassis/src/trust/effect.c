@@ -23,6 +23,7 @@ static const struct service {
     { "strata.clustermgr.v1.History", "Sum" },
     /* Refresh renews only the caller's own certificate. */
     { "strata.clustermgr.v1.Roster", "Refresh ListMasters GetRotation" },
+    { "strata.clustermgr.v1.Survivor", NULL, "ListLogFiles ReadLogFile" }, /* logs have secrets */
     { "strata.clustermgr.v1.Versions", "ListVersions" },
     { "strata.consensus.v1.Consensus", "GetGroup" },
     { "strata.blockstore.v1.BlockMaster", "GetLayout Stat List GetSpace GetStatus" },

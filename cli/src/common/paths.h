@@ -1,4 +1,5 @@
-/* paths.h: whether a file exists, for code that must not take an error for "no". */
+/* paths.h: whether a file exists, for code that must not take an error for "no", and the removal
+ * of a directory. */
 #ifndef CLI_PATHS_H
 #define CLI_PATHS_H
 
@@ -13,5 +14,8 @@ static inline struct base_status cli_path_exists(const char *path, bool *exists)
     return *exists || errno == ENOENT || errno == ENOTDIR ? BASE_STATUS_OK
                                                           : base_status_errno(errno, path);
 }
+
+/* Removes a directory with all that is in it. It follows no link. A missing path is no error. */
+struct base_status cli_tree_remove(const char *path) BASE_MUST_CHECK;
 
 #endif

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,19 +15,6 @@
 
 /* In the cluster's directory from before its first start until it is ready. */
 static const char UNFINISHED[] = "unfinished";
-
-static int one_remove(const char *path, const struct stat *found, int kind, struct FTW *at)
-{
-    return remove(path) == 0 || errno == ENOENT ? 0 : -1;
-}
-
-/* It follows no link. */
-static struct base_status tree_remove(const char *path)
-{
-    return nftw(path, one_remove, 16, FTW_DEPTH | FTW_PHYS) == 0 || errno == ENOENT
-               ? BASE_STATUS_OK
-               : base_status_errno(errno, path);
-}
 
 /* ---- the entry ---- */
 
@@ -51,7 +37,7 @@ static struct base_status entry_add(struct cli *cli, const char *home, struct cl
                                     (uint64_t)ch_wall_us(cli->env) / 1000);
 
     for (size_t i = cli_emulators_list(cli, false, &left); i-- > 0;)
-        base_status_drop(tree_remove(left[i])); /* the next emulator tries again */
+        base_status_drop(cli_tree_remove(left[i])); /* the next emulator tries again */
     if (!mkdtemp(entry))
         return base_status_errno(errno, home);
     BASE_TRY(directory_lock(entry, &storage->entry_lock));
@@ -147,7 +133,7 @@ static CH_WAITS struct base_status cluster_renew(struct cli *cli)
     uint64_t random = ch_random(cli->env);
 
     BASE_TRY(ch_file_write_all(cli->env, cli_path(cli, UNFINISHED), BASE_BYTES_EMPTY));
-    BASE_TRY(tree_remove(cli_path(cli, "machines")));
+    BASE_TRY(cli_tree_remove(cli_path(cli, "machines")));
     BASE_TRY(file_remove(cli, "cell.json"));
     BASE_TRY(base_status_unless(cli_cell_load(cli), BASE_NOT_FOUND));
     cli->cell.emulator = true;
@@ -196,13 +182,13 @@ void cli_storage_close(struct cli *cli, struct cli_storage *storage)
 {
     if (storage->lock) {
         if (storage->sockets)
-            base_status_drop(tree_remove(storage->sockets));
+            base_status_drop(cli_tree_remove(storage->sockets));
         base_status_drop(file_remove(cli, CLI_EMULATOR_FILE));
         ch_file_close(storage->lock);
     }
     if (!storage->entry)
         return;
-    struct base_status status = tree_remove(storage->entry);
+    struct base_status status = cli_tree_remove(storage->entry);
 
     if (base_failed(status))
         fprintf(stderr, "warning: not deleted: %s\n", base_status_text(&status));

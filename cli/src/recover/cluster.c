@@ -1,6 +1,6 @@
 /* cluster.c: `strata recover cluster` makes a working cluster of the machines that are left.
  *
- * It stops them, replaces the clustermaster's and the blockmaster's log, and removes the lost
+ * It stops them, rebuilds one blockmaster and one clustermaster on this host, and removes the lost
  * machines from this host's files. Then it starts the machines, recovers the shards that have no
  * leader, and checks the data. Each step may be done twice, so a repeat after a kill begins again
  * with the first or the second half, as the note of plan.h says. */
@@ -13,6 +13,7 @@
 #include "clustermgr/versions.h"
 #include "console/cell.h"
 #include "dialogue.h"
+#include "hosts.h"
 #include "plan.h"
 #include "shard.h"
 #include "tablet/damage.h"
@@ -81,18 +82,13 @@ static CH_WAITS struct base_status older_versions_replace(struct cli *cli)
 static CH_WAITS struct base_status roster_write(struct cli *cli, const struct cli_recovery *plan,
                                                 const char *dir)
 {
-    struct ch_roster roster = ch_roster_parse(base_bytes_str(plan->master.roster), &cli->arena);
-    struct base_buf text = { 0 };
+    const char *roster =
+        clu_roster_of_survivors(base_bytes_str(plan->master.roster), plan->master.survivors,
+                                plan->master.survivor_count, &cli->arena);
 
-    for (const struct ch_holder *at = roster.holders; at < roster.holders + roster.count; at++)
-        if (at->identity.kind != CH_MACHINE || !cli_recovery_loses(plan, at->identity.name))
-            base_buf_printf(&text, "%s\n", ch_holder_text(at, &cli->arena));
-    if (roster.checks_servers)
-        base_buf_printf(&text, CH_ROSTER_CHECKS_SERVERS "\n");
-    struct base_bytes kept = base_buf_keep(&cli->arena, &text);
-
-    return cli_recovery_is_missing(dir) ? BASE_STATUS_OK
-                                        : clu_credentials_write(cli->env, dir, "roster", kept);
+    return cli_recovery_is_missing(dir)
+               ? BASE_STATUS_OK
+               : clu_credentials_write(cli->env, dir, "roster", base_bytes_str(roster));
 }
 
 static CH_WAITS struct base_status lost_forget(struct cli *cli, const struct cli_recovery *plan)
@@ -116,12 +112,45 @@ static CH_WAITS struct base_status lost_forget(struct cli *cli, const struct cli
     return cli_cell_save(cli);
 }
 
+/* The log may come from another machine. The agent would then take the task's directory for a stale
+ * one, by the number in INDEX.data. It accepts a directory that has no number. */
+static CH_WAITS struct base_status blockmaster_rebuild(struct cli *cli, struct cli_recovery *plan)
+{
+    const char *job =
+        base_arena_printf(&cli->arena, "%s/tasks/blockmaster", plan->master.agent_dir);
+    const char *number = base_arena_printf(&cli->arena, "%s.data", plan->blocks.dir);
+
+    BASE_TRY(ch_dir_make_durable(cli->env, job));
+    BASE_TRY(base_status_unless(ch_file_remove(cli->env, number), BASE_NOT_FOUND));
+    BASE_TRY(ch_dir_make_durable(cli->env, plan->blocks.dir));
+    BASE_TRY(
+        ch_dir_make_durable(cli->env, base_arena_printf(&cli->arena, "%s/log", plan->blocks.dir)));
+    return blk_master_recover(cli->env, &plan->blocks, &cli->arena, &plan->report);
+}
+
+/* A local machine uses the same directory if it gets a clustermaster again. */
+static CH_WAITS struct base_status clustermaster_rebuild(struct cli *cli,
+                                                         const struct cli_recovery *plan)
+{
+    BASE_TRY(ch_dir_make_durable(cli->env, plan->master.dir));
+    BASE_TRY(clu_master_recover(cli->env, &plan->master));
+    for (size_t i = 1; i < plan->master_logs.count && !cli_is_fleet(cli); i++)
+        BASE_TRY(cli_put_aside(cli, plan->master_logs.all[i].path));
+    return BASE_STATUS_OK;
+}
+
+/* The blockmaster comes first. The new clustermaster's log no longer says where the other
+ * blockmasters were, so a repeat after a kill could not find the newest one. */
 static CH_WAITS struct base_status logs_replace(struct cli *cli, struct cli_recovery *plan)
 {
     BASE_TRY(cli_recovery_note(cli, plan));
+    plan->stage = CLI_RECOVERY_REPLACING;
     BASE_TRY(machines_stop(cli));
-    BASE_TRY(clu_master_recover(cli->env, &plan->master));
-    BASE_TRY(blk_master_recover(cli->env, &plan->blocks, &cli->arena, &plan->report));
+    BASE_TRY(cli_hosts_stop(cli, plan->master.survivors, plan->master.survivor_count));
+    if (plan->master.survivor_count > 1) /* a group with a majority has gone on since the plan */
+        BASE_TRY(cli_recovery_logs_choose(cli, plan));
+    BASE_TRY(blockmaster_rebuild(cli, plan));
+    BASE_TRY(clustermaster_rebuild(cli, plan));
     for (size_t i = 0; i < plan->master.survivor_count; i++)
         if (cli_machine_is_here(cli, plan->master.survivors[i]))
             BASE_TRY(agent_reset(cli, plan->master.survivors[i]));
@@ -286,6 +315,8 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
                cli_is_fleet(cli)             ? "machines: strata machine token"
                : cli->cell.machine_count < 3 ? "machines: strata up --machines 3"
                                              : "two clustermasters: strata masters add MACHINE");
+    else if ((replaces || begun) && !cli_is_fleet(cli) && cli->cell.machine_count >= 3)
+        printf("Now add two clustermasters: strata masters add MACHINE\n");
     return exit_code;
 }
 
@@ -301,6 +332,7 @@ int cli_recover_cluster(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, status);
     int exit_code = recover(cli, args);
 
+    cli_hosts_drop_copies(cli);
     ch_file_close(lock);
     return exit_code;
 }

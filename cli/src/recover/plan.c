@@ -19,6 +19,7 @@
 #define REFUSE(...) base_status_make(BASE_FAILED_PRECONDITION, __VA_ARGS__)
 #define RESTORE "restore a backup into a new cluster"
 
+enum { RESTART_MS = 10000, POLL_MS = 200 };
 enum { ASK_MS = 2000, NOTE_MAX = 1 << 20, FILES_SHOWN = 10 };
 
 bool cli_recovery_is_missing(const char *path)
@@ -78,8 +79,7 @@ bool cli_machine_is_here(struct cli *cli, const char *machine)
     return !cli_is_fleet(cli) || strcmp(machine, cli->cell.self) == 0;
 }
 
-/* A refusal is an answer too. */
-static CH_WAITS bool port_answers(struct cli *cli, const char *host, int port)
+bool cli_port_answers(struct cli *cli, const char *host, int port)
 {
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
     void *reply;
@@ -97,8 +97,20 @@ bool cli_machine_answers(struct cli *cli, const struct clu_cluster_machine *mach
 
     if (cli_machine_is_here(cli, machine->name))
         return clu_processes_count(&dir, machine->name, "") > 0;
-    return port_answers(cli, machine->address, cli->cell.master_port + 1) ||
-           (machine->seat && port_answers(cli, machine->address, cli->cell.master_port));
+    return cli_port_answers(cli, machine->address, cli->cell.master_port + 1) ||
+           (machine->seat && cli_port_answers(cli, machine->address, cli->cell.master_port));
+}
+
+/* An interrupted recovery may just have restarted the machine's agent. */
+static CH_WAITS bool survivor_answers(struct cli *cli, const struct cli_recovery *plan,
+                                      const struct clu_cluster_machine *machine)
+{
+    ch_time deadline = ch_in(cli->env, plan->stage == CLI_RECOVERY_NEW ? 0 : RESTART_MS * CH_MS);
+
+    while (!cli_port_answers(cli, machine->address, cli->cell.master_port + 1))
+        if (!cli_poll(cli, POLL_MS, deadline))
+            return false;
+    return true;
 }
 
 static CH_WAITS struct base_status machine_check(struct cli *cli, const struct cli_recovery *plan,
@@ -115,36 +127,33 @@ static CH_WAITS struct base_status machine_check(struct cli *cli, const struct c
                             name)
                    : BASE_STATUS_OK;
     if (cli_machine_is_here(cli, name) ? cli_recovery_is_missing(cli_machine_dir(cli, name))
-                                       : !cli_machine_answers(cli, machine))
+                                       : !survivor_answers(cli, plan, machine))
         return REFUSE("machine %s is missing too: bring it back, or add it to --lost", name);
     return BASE_STATUS_OK;
 }
 
-/* Lists the survivors, with the only one that has a clustermaster first. */
+/* Lists the survivors. The first one is on this host, and has a clustermaster. */
 static CH_WAITS struct base_status survivors_find(struct cli *cli, struct cli_recovery *plan)
 {
     const char **names = BASE_NEW_ARRAY(&cli->arena, const char *, cli->cell.machine_count + 1);
-    size_t count = 1, masters = 0;
+    const char *elsewhere = NULL;
+    size_t count = 1;
 
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const char *name = cli->cell.machines[i].name;
+        bool has_master = cli_has_master(cli, name), here = cli_machine_is_here(cli, name);
 
         BASE_TRY(machine_check(cli, plan, &cli->cell.machines[i]));
-        if (!cli_recovery_loses(plan, name))
-            names[cli_has_master(cli, name) && masters++ == 0 ? 0 : count++] = name;
+        if (cli_recovery_loses(plan, name))
+            continue;
+        names[has_master && here && !names[0] ? 0 : count++] = name;
+        elsewhere = has_master && !here ? name : elsewhere;
     }
-    if (masters == 0)
+    if (!names[0] && !elsewhere)
         return REFUSE("no machine that is left has a clustermaster, and only its log says where "
                       "the tables are; " RESTORE);
-    if (masters > 1 && 2 * masters > cli->cell.master_count)
-        return REFUSE("most clustermasters survive. Use strata machine replace for a lost machine, "
-                      "and strata recover shard for a shard without a leader");
-    if (masters > 1)
-        return REFUSE("%zu clustermasters survive, and recovery needs exactly one: stop the other "
-                      "machines and add them to --lost, or " RESTORE,
-                      masters);
-    if (!cli_machine_is_here(cli, names[0]))
-        return REFUSE("run this command on machine %s, which has the last clustermaster", names[0]);
+    if (!names[0])
+        return REFUSE("run this command on machine %s, which has a clustermaster", elsewhere);
     plan->master.survivors = plan->blocks.survivors = names;
     plan->master.survivor_count = plan->blocks.survivor_count = count;
     return BASE_STATUS_OK;
@@ -152,16 +161,22 @@ static CH_WAITS struct base_status survivors_find(struct cli *cli, struct cli_re
 
 /* ---- the masters' logs ---- */
 
+/* The path of a machine's clustermaster below the machine's directory. */
+static const char *master_directory(struct cli *cli, const char *machine)
+{
+    uint64_t seat = cli_machine_find(cli, machine)->seat;
+
+    return seat > CH_FOUNDER_SEAT ? base_arena_printf(&cli->arena, "master-%" PRIu64, seat)
+                                  : "master";
+}
+
 static CH_WAITS struct base_status master_find(struct cli *cli, struct clu_recover_options *master)
 {
-    const struct clu_cluster_machine *machine = cli_machine_find(cli, master->survivors[0]);
-    const char *dir = cli_machine_dir(cli, machine->name);
+    const char *machine = master->survivors[0], *dir = cli_machine_dir(cli, machine);
     struct base_bytes roster;
 
-    master->dir = machine->seat > CH_FOUNDER_SEAT
-                      ? base_arena_printf(&cli->arena, "%s/master-%" PRIu64, dir, machine->seat)
-                      : base_arena_printf(&cli->arena, "%s/master", dir);
-    master->self = cli_master_address(cli, machine->name);
+    master->dir = base_arena_printf(&cli->arena, "%s/%s", dir, master_directory(cli, machine));
+    master->self = cli_master_address(cli, machine);
     master->cell = cli->cell.cell;
     master->agent_dir = base_arena_printf(&cli->arena, "%s/agent", dir);
     if (!cli_is_fleet(cli))
@@ -172,31 +187,79 @@ static CH_WAITS struct base_status master_find(struct cli *cli, struct clu_recov
     return BASE_STATUS_OK;
 }
 
-static struct base_status blockmaster_find(struct cli *cli, const struct clu_remains *remains,
-                                           struct cli_recovery *plan)
+static CH_WAITS struct base_status master_log_choose(struct cli *cli, struct cli_recovery *plan)
 {
-    const char *found = NULL;
+    struct cli_master_logs *logs = &plan->master_logs;
 
+    logs->count = 0;
+    for (size_t i = 0; i < plan->master.survivor_count; i++) {
+        const char *machine = plan->master.survivors[i];
+
+        if (!cli_has_master(cli, machine))
+            continue;
+        BASE_ASSERT(logs->count < CON_MEMBERS_MAX);
+        logs->all[logs->count++] =
+            (struct cli_master_log){ .machine = machine,
+                                     .directory = master_directory(cli, machine) };
+    }
+    BASE_TRY(cli_master_logs_compare(cli, logs));
+    plan->master.source = logs->newest.path;
+    return BASE_STATUS_OK;
+}
+
+/* Only the directories of pinned tasks count. Any other is from a member that has left the group,
+ * perhaps before an earlier recovery, and then it does not know which block ids are in use. */
+static CH_WAITS struct base_status block_log_choose(struct cli *cli,
+                                                    const struct clu_remains *remains,
+                                                    struct cli_recovery *plan)
+{
+    struct cli_master_logs *logs = &plan->block_logs;
+
+    logs->count = 0;
     for (uint32_t i = 0; i < CON_MEMBERS_MAX; i++) {
         const char *machine = clu_remains_pin(remains, "blockmaster", i);
 
-        if (!machine || !cli_machine_find(cli, machine) || cli_recovery_loses(plan, machine))
-            continue;
-        if (found && strcmp(machine, plan->master.survivors[0]) == 0)
-            machine = found; /* The clustermaster's machine must stay. */
-        if (found || !cli_machine_is_here(cli, machine))
-            return REFUSE("machine %s has a blockmaster, and recovery needs exactly one, on this "
-                          "host: stop %s and add it to --lost, or " RESTORE,
-                          machine, machine);
-        found = machine;
-        plan->blocks.dir = base_arena_printf(&cli->arena, "%s/agent/tasks/blockmaster/%" PRIu32,
-                                             cli_machine_dir(cli, machine), i);
-        plan->blocks.self =
-            base_arena_printf(&cli->arena, "/%s/blockmaster/%" PRIu32, cli->cell.cell, i);
+        if (machine && cli_machine_find(cli, machine) && !cli_recovery_loses(plan, machine))
+            logs->all[logs->count++] = (struct cli_master_log){
+                .machine = base_arena_strdup(&cli->arena, machine),
+                .directory =
+                    base_arena_printf(&cli->arena, "agent/tasks/blockmaster/%" PRIu32 "/log", i),
+                .task = i
+            };
     }
-    return found ? BASE_STATUS_OK
-                 : REFUSE("no machine that is left has a blockmaster, and only its log "
-                          "says what the blocks are; " RESTORE);
+    if (logs->count == 0)
+        return REFUSE("no machine that is left has a blockmaster, and only its log says what the "
+                      "blocks are; " RESTORE);
+    BASE_TRY(cli_master_logs_compare(cli, logs));
+    uint32_t task = logs->newest.task;
+
+    for (size_t i = 0; i < logs->count; i++) /* the machine keeps a task that it has */
+        if (strcmp(logs->all[i].machine, plan->master.survivors[0]) == 0)
+            task = logs->all[i].task;
+    plan->master.group_job = "blockmaster";
+    plan->master.group_task = task;
+    plan->blocks.source = logs->newest.path;
+    plan->blocks.dir = base_arena_printf(&cli->arena, "%s/tasks/blockmaster/%" PRIu32,
+                                         plan->master.agent_dir, task);
+    plan->blocks.self =
+        base_arena_printf(&cli->arena, "/%s/blockmaster/%" PRIu32, cli->cell.cell, task);
+    return BASE_STATUS_OK;
+}
+
+/* A machine that joined while this host was away would be forgotten, with its blocks. */
+static struct base_status machines_known_check(struct cli *cli, const struct clu_remains *remains,
+                                               const struct cli_recovery *plan)
+{
+    const char *newest = plan->master_logs.newest.machine;
+
+    if (plan->stage != CLI_RECOVERY_NEW || cli_machine_is_here(cli, newest))
+        return BASE_STATUS_OK;
+    for (const char *name = NULL; (name = clu_remains_next_machine(remains, name));)
+        if (!cli_machine_find(cli, name))
+            return REFUSE("this host has not heard of machine %s; run this command on machine %s, "
+                          "whose clustermaster has",
+                          name, newest);
+    return BASE_STATUS_OK;
 }
 
 static struct base_bytes name_of(struct cli *cli, const struct clu_remains *remains,
@@ -239,8 +302,8 @@ struct base_status cli_recovery_level_check(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
-static struct base_status remains_judge(struct cli *cli, const struct clu_remains *remains,
-                                        struct cli_recovery *plan)
+static CH_WAITS struct base_status remains_judge(struct cli *cli, const struct clu_remains *remains,
+                                                 struct cli_recovery *plan)
 {
     struct base_arena *arena = &cli->arena;
     const char *cell = cli->cell.cell;
@@ -252,8 +315,9 @@ static struct base_status remains_judge(struct cli *cli, const struct clu_remain
     plan->lacks_root =
         name_of(cli, remains, base_arena_printf(arena, "/%s/tablet/root", cell)).len == 0;
     if (plan->lacks_root && !remains->has_gap && plan->stage == CLI_RECOVERY_NEW)
-        return REFUSE("what is left in %s does not say where the tables are; " RESTORE,
-                      plan->master.dir);
+        return REFUSE("what is left of the clustermaster's log on %s does not say where the tables "
+                      "are; " RESTORE,
+                      plan->master_logs.newest.machine);
     if (cli_is_fleet(cli) && plan->master.survivor_count > 1 && plan->level < ch_program_level())
         return REFUSE("recovery needs feature level %u, and cannot upgrade the other hosts: %sstop "
                       "them and add them to --lost, which may lose blocks, or " RESTORE,
@@ -266,7 +330,8 @@ static struct base_status remains_judge(struct cli *cli, const struct clu_remain
             name_of(cli, remains, base_arena_printf(arena, BAK_RECORD_NAME, cell)), arena,
             &backups)) == BASE_OK)
         plan->backup = cli_recover_backup_text(cli, &backups);
-    return blockmaster_find(cli, remains, plan);
+    BASE_TRY(machines_known_check(cli, remains, plan));
+    return block_log_choose(cli, remains, plan);
 }
 
 static struct base_status kind_check(struct cli *cli)
@@ -287,13 +352,11 @@ static struct base_status kind_check(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
-struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
+struct base_status cli_recovery_logs_choose(struct cli *cli, struct cli_recovery *plan)
 {
     struct clu_remains remains;
 
-    BASE_TRY(kind_check(cli));
-    BASE_TRY(survivors_find(cli, plan));
-    BASE_TRY(master_find(cli, &plan->master));
+    BASE_TRY(master_log_choose(cli, plan));
     struct base_status status = remains_read(cli, &plan->master, &remains);
 
     if (!base_failed(status))
@@ -306,9 +369,30 @@ struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
     BASE_TRY(blk_master_recover(cli->env, &plan->blocks, &cli->arena, &plan->report));
     plan->blocks.dry_run = false;
     if (plan->report.last == 0)
-        return REFUSE("nothing is left of the blockmaster's log in %s; " RESTORE, plan->blocks.dir);
+        return REFUSE("nothing is left of the blockmaster's log on %s; " RESTORE,
+                      plan->block_logs.newest.machine);
     if (plan->stage == CLI_RECOVERY_NEW) /* later the logs no longer show it */
         plan->safe_before_us = has_gap ? 0 : plan->report.safe_before_us;
+    return BASE_STATUS_OK;
+}
+
+static bool masters_have_majorities(const struct cli_recovery *plan)
+{
+    return plan->master_logs.has_majority && plan->block_logs.has_majority;
+}
+
+struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
+{
+    BASE_TRY(kind_check(cli));
+    BASE_TRY(survivors_find(cli, plan));
+    BASE_TRY(master_find(cli, &plan->master));
+    BASE_TRY(cli_recovery_logs_choose(cli, plan));
+    /* With one master of each kind, the cluster has no other way to go on without a machine. */
+    if (plan->stage == CLI_RECOVERY_NEW && masters_have_majorities(plan) &&
+        (plan->master_logs.count > 1 || plan->block_logs.count > 1))
+        return REFUSE("most clustermasters and most blockmasters survive. Use strata machine "
+                      "replace for a lost machine, and strata recover shard for a shard without a "
+                      "leader");
     return BASE_STATUS_OK;
 }
 
@@ -317,6 +401,7 @@ bool cli_recovery_replaces(const struct cli_recovery *plan)
     return plan->stage == CLI_RECOVERY_REPLACING ||
            (plan->stage == CLI_RECOVERY_NEW &&
             (*plan->lost || plan->master_damage || plan->report.damage ||
+             !masters_have_majorities(plan) ||
              plan->master.survivor_count == 1 /* its blocks may be damaged */));
 }
 
@@ -361,7 +446,8 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
     printf("Machines that survive:");
     for (size_t i = 0; i < plan->master.survivor_count; i++)
         printf(" %s", plan->master.survivors[i]);
-    printf("\nThe clustermaster's log is in %s.\n", plan->master.dir);
+    printf("\n");
+    cli_master_logs_print(cli, &plan->master_logs, "clustermaster");
     if (plan->master_damage)
         printf("  It is damaged: %s\n  The entries before and behind the damage survive.\n",
                plan->master_damage);
@@ -372,7 +458,7 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
         printf("  Its last change is of %s.\n", cli_time_text(cli, (uint64_t)plan->master_last_us));
     printf("  Changes of jobs, settings, administrators and credentials that it lacks are lost. "
            "Repeat any revocation.\n");
-    printf("The blockmaster's log is in %s.\n", plan->blocks.dir);
+    cli_master_logs_print(cli, &plan->block_logs, "blockmaster");
     if (blocks->damage)
         printf("  It is damaged: %s\n", blocks->damage);
     if (blocks->has_gap)

@@ -1,4 +1,8 @@
-/* plan.h: what `strata recover cluster` finds on this host before it changes anything.
+/* plan.h: what `strata recover cluster` finds before it changes anything.
+ *
+ * The recovery takes the newest clustermaster's log and the newest blockmaster's log of all
+ * survivors. It rebuilds both masters on the first survivor, which has a clustermaster and is on
+ * this host.
  *
  * A recovery that has begun keeps a note in DIR, with its time bound and the lost machines. The
  * note is CLI_RECOVERY_STOPPED while files are being replaced, and then CLI_RECOVERY_STARTED. */
@@ -8,6 +12,7 @@
 #include "blockstore/recover.h"
 #include "cluster/cluster.h"
 #include "clustermgr/recover.h"
+#include "logs.h"
 
 struct cli_recovery {
     enum { CLI_RECOVERY_NEW, CLI_RECOVERY_REPLACING, CLI_RECOVERY_STARTING } stage;
@@ -16,8 +21,9 @@ struct cli_recovery {
     /* The arguments of the two recoveries. They share the survivors. */
     struct clu_recover_options master;
     struct blk_recover_options blocks;
-    const char *master_damage; /* NULL: the clustermaster's log is sound */
-    bool lacks_root;           /* the damage has cost the record of the root tablet */
+    struct cli_master_logs master_logs, block_logs; /* those of the survivors */
+    const char *master_damage;                      /* NULL: the clustermaster's log is sound */
+    bool lacks_root; /* the damage has cost the record of the root tablet */
     int64_t master_last_us;
     uint32_t level;
     struct blk_recover_report report;
@@ -33,6 +39,9 @@ struct base_status cli_recovery_note(struct cli *cli,
  * recover the cluster. */
 struct base_status cli_recovery_plan(struct cli *cli,
                                      struct cli_recovery *plan) CH_WAITS BASE_MUST_CHECK;
+/* The last part of that, which compares the logs. It is repeated once all masters have stopped. */
+struct base_status cli_recovery_logs_choose(struct cli *cli,
+                                            struct cli_recovery *plan) CH_WAITS BASE_MUST_CHECK;
 /* Refuses a cluster whose feature level this command does not know, as cli_recovery_plan does. It
  * reads the logs on this host, because a recovery that is resumed may find the cluster stopped. */
 struct base_status cli_recovery_level_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
@@ -47,6 +56,8 @@ void cli_recovery_bound_print(struct cli *cli, const struct cli_recovery *plan);
 void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan) CH_WAITS;
 /* Whether a machine's files are on this host. */
 bool cli_machine_is_here(struct cli *cli, const char *machine);
+/* A refusal of the call is an answer too. */
+bool cli_port_answers(struct cli *cli, const char *host, int port) CH_WAITS;
 bool cli_machine_answers(struct cli *cli, const struct clu_cluster_machine *machine) CH_WAITS;
 
 /* cluster.c */

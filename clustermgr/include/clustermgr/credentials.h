@@ -51,6 +51,11 @@ bool clu_credentials_learn_masters(struct ch_env *env, const char *folder,
 bool clu_credentials_vouch(struct ch_env *env, const char *folder,
                            struct base_bytes lines) CH_WAITS;
 
+/* The text of a roster as a recovery leaves it: it has no machines but the survivors, and only the
+ * first of those keeps its seat. */
+const char *clu_roster_of_survivors(struct base_bytes roster, const char *const *survivors,
+                                    size_t count, struct base_arena *arena);
+
 /* Makes next.key, unless a replacement is under way. Gives the fingerprints for
  * Roster.AnnounceKey. */
 struct clu_new_key {

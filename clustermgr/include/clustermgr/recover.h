@@ -4,8 +4,9 @@
  *
  * The result is a group of one with a new identity (consensus/recover.h). Its counter has jumped
  * past every version, lock epoch and session id that the old group can have issued. All sessions
- * have ended, and the lost machines are forgotten with their pins and seats. The cluster has this
- * program's feature level, because older programs would not refuse the old members. */
+ * have ended, and the lost machines are forgotten with their pins. Only the clustermaster's own
+ * machine keeps its seat. The cluster has this program's feature level, because older programs
+ * would not refuse the old members. */
 #ifndef CLUSTERMGR_RECOVER_H
 #define CLUSTERMGR_RECOVER_H
 
@@ -22,6 +23,14 @@ struct clu_recover_options {
     /* What the clustermaster's own machine remembers, which may be more than the log does: its
      * agent's --data-dir, and the text of its roster. Each may be NULL. */
     const char *agent_dir, *roster;
+    /* The log to recover from, if it is another member's: that member's --data-dir, or a copy of
+     * it. It is only read. NULL: the log in `dir`. */
+    const char *source;
+    /* A job whose tasks are one Raft group, and the task that has the group's recovered log on the
+     * clustermaster's machine. That task is pinned there. The others lose their pins, and so begin
+     * with empty directories. NULL: all pins on the survivors stay. */
+    const char *group_job;
+    uint32_t group_task;
 };
 
 /* The state that survives, in memory. */
@@ -41,6 +50,8 @@ void clu_remains_free(struct clu_remains *remains);
 struct base_bytes clu_remains_name(const struct clu_remains *remains, const char *path);
 /* The machine that has the data of a pinned task, or NULL. */
 const char *clu_remains_pin(const struct clu_remains *remains, const char *job, uint32_t index);
+/* The machine that follows `after` by name, or with NULL the first one. NULL: there is no more. */
+const char *clu_remains_next_machine(const struct clu_remains *remains, const char *after);
 
 /* A kill leaves the old log or the new one, and a second call does no harm. */
 struct base_status clu_master_recover(

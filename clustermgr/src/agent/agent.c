@@ -536,6 +536,7 @@ static CH_WAITS struct base_status agent_start(const struct ch_service_start *st
     agent->probes.reported_at = ch_now(agent->env);
     clu__agent_versions_serve(agent, start);
     clu__agent_credentials_serve(agent, start->server);
+    clu__agent_survivor_serve(agent, start->server);
     clu__agent_doors_open(agent, start->naming);
     clu__agent_figures_open(agent);
     ch_server_add_service(start->server, &strata__clustermgr__v1__agent__service);

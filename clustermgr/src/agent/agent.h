@@ -119,6 +119,7 @@ struct clu_agent {
     size_t ended_count, ended_dropped; /* dropped: since the last report was made */
     struct clu_agent_figures *figures; /* NULL: it keeps no history */
     struct clu_probes probes;
+    bool restarts_for_recovery; /* its fibers have ended, and it is about to exit */
     bool draining;
     uint32_t drain_order; /* while draining, tasks of this start order and above must not run */
     struct {
@@ -201,6 +202,8 @@ void clu__agent_limits_end(struct clu_agent_task *task) CH_WAITS;
 /* ---- agent_state.c: what outlives the agent ---- */
 struct base_status clu__agent_load(struct clu_agent *agent) CH_WAITS BASE_MUST_CHECK;
 void clu__agent_save(struct clu_agent *agent) CH_WAITS;
+/* The next agent then starts no task, and kills those that run. */
+struct base_status clu__agent_save_without_tasks(struct clu_agent *agent) CH_WAITS BASE_MUST_CHECK;
 /* Kills processes of this agent's tasks that are not in the state file. An earlier agent was killed
  * right after it had started them. */
 void clu__agent_orphans_kill(struct clu_agent *agent) CH_WAITS;
@@ -216,6 +219,9 @@ void clu__agent_usage_read(struct clu_agent *agent) CH_WAITS;
 /* ---- agent_credentials.c ---- */
 ch_fiber_fn clu__agent_credentials_fiber;
 void clu__agent_credentials_serve(struct clu_agent *agent, struct ch_server *server);
+
+/* ---- agent_survivor.c ---- */
+void clu__agent_survivor_serve(struct clu_agent *agent, struct ch_server *server);
 
 /* ---- agent_doors.c, agent_pages.c: the outside doors of a secured cell ---- */
 void clu__agent_doors_open(struct clu_agent *agent, struct ch_naming *naming);

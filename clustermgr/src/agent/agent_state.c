@@ -51,20 +51,35 @@ static CLU_PB(AgentState) * state_message(struct clu_agent *agent, struct base_a
     return out;
 }
 
+static CH_WAITS struct base_status state_write(struct clu_agent *agent, bool with_tasks)
+{
+    struct base_arena arena = { 0 };
+
+    ch_mutex_lock_always(&agent->saving);
+    CLU_PB(AgentState) *state = state_message(agent, &arena);
+
+    state->n_tasks = with_tasks ? state->n_tasks : 0;
+    struct base_status status = ch_file_write_all(agent->env, state_path(agent, &arena),
+                                                  ch_proto_bytes(&arena, &state->base));
+
+    base_arena_free(&arena);
+    ch_mutex_unlock(&agent->saving);
+    return status;
+}
+
 /* A failure is only logged: the tasks run on, but the next agent would not know of the change. */
 void clu__agent_save(struct clu_agent *agent)
 {
-    struct base_arena arena = { 0 };
-    struct base_status status;
+    struct base_status status = state_write(agent, true);
 
-    ch_mutex_lock_always(&agent->saving);
-    status = ch_file_write_all(agent->env, state_path(agent, &arena),
-                               ch_proto_bytes(&arena, &state_message(agent, &arena)->base));
     if (base_failed(status))
         ch_warn(agent->env, "state file: %s", base_status_text(&status));
     base_status_free(&status);
-    base_arena_free(&arena);
-    ch_mutex_unlock(&agent->saving);
+}
+
+struct base_status clu__agent_save_without_tasks(struct clu_agent *agent)
+{
+    return state_write(agent, false);
 }
 
 struct base_status clu__agent_load(struct clu_agent *agent)

@@ -233,6 +233,11 @@ static void roster_recall(struct clu_state *state, const struct clu_recover_opti
     }
 }
 
+static const char *source_of(const struct clu_recover_options *options)
+{
+    return options->source ? options->source : options->dir;
+}
+
 static CH_WAITS struct base_status remains_read(struct ch_env *env,
                                                 const struct clu_recover_options *options,
                                                 struct con_survey *survey,
@@ -241,7 +246,7 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     struct clu_state *state = clu__state_new();
 
     *remains = (struct clu_remains){ .state = state };
-    BASE_TRY(con_survey(env, options->dir, survey));
+    BASE_TRY(con_survey(env, source_of(options), survey));
     remains->damage = survey->damage ? base_strdup(survey->damage) : NULL;
     remains->has_gap = survey->damage && !survey->corrected;
     if (survey->snapshot_index)
@@ -264,7 +269,7 @@ struct base_status clu_remains_read(struct ch_env *env, const struct clu_recover
 
     remains->level = clu__state_level(remains->state); /* also if a later entry is unreadable */
     con_survey_free(&survey);
-    return base_status_wrap(status, "read the clustermaster's log in %s", options->dir);
+    return base_status_wrap(status, "read the clustermaster's log in %s", source_of(options));
 }
 
 void clu_remains_free(struct clu_remains *remains)
@@ -287,6 +292,15 @@ const char *clu_remains_pin(const struct clu_remains *remains, const char *job, 
     const struct clu_pin *pin = clu__pin_find(remains->state, job, index);
 
     return pin ? pin->machine : NULL;
+}
+
+const char *clu_remains_next_machine(const struct clu_remains *remains, const char *after)
+{
+    struct clu_machine *machine =
+        after ? RB_NEXT(clu_machines, NULL, clu__machine_find(remains->state, after))
+              : RB_MIN(clu_machines, &remains->state->machines);
+
+    return machine ? machine->name : NULL;
 }
 
 /* ---- the new state ---- */
@@ -335,6 +349,35 @@ static void machines_reset(struct clu_state *state, const struct clu_recover_opt
     }
 }
 
+/* The other survivors' clustermasters belong to the old group. Their machines may get seats again,
+ * and each new seat has an empty directory. */
+static void other_seats_take(struct clu_state *state, const struct clu_recover_options *options,
+                             struct base_arena *arena)
+{
+    for (size_t i = 1; i < options->survivor_count; i++) {
+        const char *path = clu__holder_path(state, CH_MACHINE, options->survivors[i], arena);
+        const struct clu_node *line = clu__node_find(state, path);
+        struct ch_holder holder;
+
+        if (!line || !ch_holder_parse(base_buf_bytes(&line->value), &holder) || !holder.seat)
+            continue;
+        holder.seat = 0;
+        name_put(state, path, ch_holder_text(&holder, arena));
+    }
+}
+
+static void group_pin(struct clu_state *state, const struct clu_recover_options *options)
+{
+    for (uint32_t i = 0; i < CON_MEMBERS_MAX; i++) {
+        struct clu_pin *pin = clu__pin_find(state, options->group_job, i);
+
+        if (pin && i != options->group_task)
+            clu__pin_drop(state, pin);
+    }
+    /* An existing pin keeps its number, because a higher one would make the directory stale. */
+    clu__pin_set(state, options->group_job, options->group_task, options->survivors[0], 0);
+}
+
 /* The pinned tasks return before the scheduler runs, or a task without data could take their place.
  * The scheduler places the others in the order of their indexes, so each endpoint gets its task. */
 static void pinned_place(struct clu_state *state, int64_t now_us, struct base_arena *arena)
@@ -377,7 +420,10 @@ static void state_renew(struct clu_state *state, const struct clu_recover_option
         name_put(state, version, ch_version());
     if (options->survivor_count == 0)
         return;
+    if (options->group_job)
+        group_pin(state, options);
     machines_reset(state, options, now_us, arena);
+    other_seats_take(state, options, arena);
     pinned_place(state, now_us, arena);
 }
 

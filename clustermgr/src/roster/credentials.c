@@ -38,6 +38,27 @@ struct base_status clu_credentials_write(struct ch_env *env, const char *folder,
     return status;
 }
 
+const char *clu_roster_of_survivors(struct base_bytes roster, const char *const *survivors,
+                                    size_t count, struct base_arena *arena)
+{
+    struct ch_roster old = ch_roster_parse(roster, arena);
+    struct base_buf lines = { 0 };
+
+    for (struct ch_holder *at = old.holders; at < old.holders + old.count; at++) {
+        size_t i = 0;
+
+        while (i < count && strcmp(survivors[i], at->identity.name) != 0)
+            i++;
+        if (i > 0)
+            at->seat = 0;
+        if (at->identity.kind != CH_MACHINE || i < count)
+            base_buf_printf(&lines, "%s\n", ch_holder_text(at, arena));
+    }
+    if (old.checks_servers)
+        base_buf_printf(&lines, CH_ROSTER_CHECKS_SERVERS "\n");
+    return base_bytes_cstr(arena, base_buf_keep(arena, &lines));
+}
+
 struct base_status clu_credentials_sign(struct ch_env *env, const char *folder,
                                         struct base_bytes request, const struct ch_holder *holder,
                                         int64_t lifetime_s, struct base_arena *arena,

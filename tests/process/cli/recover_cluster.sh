@@ -48,9 +48,10 @@ whole() {
     grep -E '^blocks: ([0-9]+) of \1 replicas of sealed blocks are available$' "$dir/status" &&
     [ "$("$strata" masters | grep -cE ' (leader|voter) .* answers')" = 6 ]
 }
-# killed_at COMMAND…: a recovery is killed as soon as the command succeeds.
+# killed_at COMMAND…: a recovery from the loss of the machines $lost is killed as soon as the command succeeds.
+lost=m1,m2
 killed_at() {
-  "$strata" recover cluster --yes --lost m1,m2 >/dev/null 2>&1 &
+  "$strata" recover cluster --yes --lost "$lost" >/dev/null 2>&1 &
   until "$@" || ! kill -0 $! 2>/dev/null; do :; done
   kill -9 $!
   wait $! 2>/dev/null
@@ -116,25 +117,40 @@ story_two() {
   eventually whole
   load_stop
   verify
+  step "all machines survive, but only m3 has the blockmaster's log"
+  fault=Infinity
+  must "$strata" down
+  rm -r "$STRATA_DIR"/machines/m[12]/agent/tasks/blockmaster/*/log
+  recovers
+  must grep -q "blockmaster's log is on m3" "$dir/said"
+  shows m2 masters add m2
 }
 
-# Only a database's map of entity groups names the added shard.
+# Only a database's map of entity groups names the added shard. Both survivors have a blockmaster, and the one beside the clustermaster lags.
 story_added() {
   up --machines 4
   for n in 1 2; do must "$strata" put Item/$n "{\"n\": $n}"; done
   must "$strata" shards servers 4
   eventually whole
+  local lagging blockmasters=$STRATA_DIR/machines/m3/agent/tasks/blockmaster
+  lagging=$("$strata" ps blockmaster | awk '$2 == "m3" { print $1 }')
+  must "$strata" kill "$lagging" -STOP
+  cp -a "$blockmasters" "$dir/lagging"
+  must "$strata" kill "$lagging" -CONT
+  must "$strata" masters add blockmaster
   must "$strata" masters move-lead clustermaster m1
   must "$strata" kill master:m3 -STOP
   must "$strata" shards add 1
   must "$strata" entity-groups move Item/2 - 4
   must "$strata" down --kill
   rm -r "$STRATA_DIR"/machines/*/agent/tasks/txserver/*/shard-4
+  rm -r "$blockmasters" && mv "$dir/lagging" "$blockmasters"
+  shows "blockmaster's log is on m4" recover cluster --lost m1,m2 --dry-run
   must timeout 100 "$strata" recover cluster --lost m1,m2 --yes
   must "$strata" put Item/3 '{"n": 3}'
   shows 'total: 6' gql 'SELECT SUM(n) AS total FROM Item'
-  soon 'm4 ' ps blockmaster
-  refuses 'stop m4 and add it to --lost' recover cluster --yes
+  soon ' m4 +(voter|leader)' masters
+  refuses 'most blockmasters survive' recover cluster --yes
   "$strata" shards add 1 >"$dir/said" &
   eventually grep 'txservers, but only 2 answer' "$dir/said"
   up --machines 4
@@ -192,15 +208,57 @@ story_damage() {
   recovers
 }
 
-# The hosts are network namespaces. From the failure on, "$strata" runs on the survivor.
+# run_on HOST: from now on "$strata" runs $program on that host.
+run_on() {
+  strata=$dir/strata
+  printf '#!/bin/sh\nSTRATA_DIR=%s exec ip netns exec %s %s "$@"\n' "$dir/h$1" "$space$1" "$program" >"$strata"
+  chmod +x "$strata"
+}
+join() {
+  local invitation
+  invitation=$("$strata" machine token)
+  strata=$program must host_join "$1" "$invitation" --no-limits
+}
+has_voters() { [ "$("$strata" masters | grep -cE ' (leader|voter) .* answers')" = "$1" ]; }
+has_forgotten() { ! grep -q "machine/$2 " "$dir/h$1/credentials/roster"; }
+
+# m2, m4 and m5 have both masters. The recovery runs on m1, which has no blockmaster, and whose clustermaster lags.
+hosts_parted() {
+  for host in 1 3; do
+    host_kill $host
+    rm -r "$dir/h$host"
+    join $host
+  done
+  must "$strata" masters count 5
+  eventually has_voters 8
+  step "m4 and m5 are lost, and with them most blockmasters"
+  must "$strata" masters move-lead clustermaster m2
+  must on 1 "$program" kill master:m1 -STOP
+  (cd "$dir" && must "$strata" credentials create --project shop --role admin late) || exit 1
+  load_start
+  fault_begins
+  host_kill 4
+  host_kill 5
+  load_stop
+  run_on 1
+  lost=m4,m5
+  shows "blockmaster's log is on m2" recover cluster --lost $lost --dry-run
+  has_forgotten 2 m4 || [ -e "$dir/h1/recovery.logs" ] && fail "the dry run has changed something"
+  killed_at has_forgotten 2 m4
+  killed_at compgen -G "$dir/h1/machines/m1/agent/tasks/blockmaster/*/log/ID"
+  killed_at compgen -G "$dir/h1/machines/m1/master-*/replaced-*/ID"
+  export GOOGLE_APPLICATION_CREDENTIALS=$dir/late.json # only the other clustermasters' logs have them
+  recovers
+  eventually whole
+}
+
+# The hosts are network namespaces. From the failure on, "$strata" runs on a survivor.
 story_hosts() {
   local program=$strata
   . "$here/../../fleet/hosts.sh"
   trap 'hosts_remove; finish' EXIT
   hosts_make 5 || { echo "network namespaces are not permitted here"; exit 77; }
-  strata=$dir/strata
-  printf '#!/bin/sh\nSTRATA_DIR=%s exec ip netns exec %s %s "$@"\n' "$dir/h2" "${space}2" "$program" >"$strata"
-  chmod +x "$strata"
+  run_on 2
   must on 1 "$program" cluster init --advertise "$net.1" --no-limits
   for host in 2 3; do strata=$program must host_join $host "$(on 1 "$program" machine token)" --no-limits; done
   eventually whole
@@ -231,13 +289,11 @@ story_hosts() {
   load_start
   [ "$("$strata" machine list | awk 'NR > 1 { print $1 }')" = m2 ] || fail "old machines are back: $("$strata" machine list)"
   step "the cluster grows"
-  for host in 4 5; do
-    invitation=$("$strata" machine token)
-    strata=$program must host_join $host "$invitation" --no-limits
-  done
+  for host in 4 5; do join $host; done
   eventually whole
   load_stop
   verify
+  hosts_parted
 }
 
 case $2 in
