@@ -127,6 +127,7 @@ async function main() {
 
   await stage(`from ${OLD} to ${NEW}`, () => changeTo(NEW, NEW_PACKAGE));
   if (OLD.startsWith('1.3.')) await check('a query on inner keys needs the finish', () => assert.rejects(documents.verifyInnerKeys(first), /level 6/));
+  if (OLD.startsWith('1.4.')) await check("the release's inner keys answer before the finish", () => documents.verifyInnerKeys(first));
   await stage("back, and checked by the release's command", async () => {
     await changeTo(OLD, 'rollback');
     cluster.programs = oldPrograms;
