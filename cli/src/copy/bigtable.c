@@ -86,6 +86,7 @@ static CH_WAITS struct base_status split(struct copy *copy, const struct copy_se
 struct reading {
     const struct copy_query *query;
     struct copy_page *page;
+    const tab_table_schema *rules; /* has the GC rules that hide cells */
     int64_t now_us;
     size_t rows;
     struct tab_chunk_reader chunks;
@@ -152,7 +153,7 @@ static bool row_take(void *self, const struct tab_row *read)
 
         newer = i && column_order(cell - 1, cell) == 0 ? newer + 1 : 0;
         if (!i || !base_bytes_eq(cell[-1].family, cell->family))
-            family = tab_family_find(table_of(reading->query->set)->source, cell->family);
+            family = tab_family_find(reading->rules, cell->family);
         if (family && is_garbage(family->gc_rule, newer,
                                  ((double)reading->now_us - (double)cell->timestamp_us) / 1e6))
             continue;
@@ -204,16 +205,24 @@ static CH_WAITS struct base_status page_read(struct copy *copy, struct copy_side
                                              const struct copy_query *query, struct copy_page *page)
 {
     PB(ReadRowsRequest) request = NAME(READ_ROWS_REQUEST__INIT);
+    PB(RowFilter) no_values = NAME(ROW_FILTER__INIT);
+    const struct copy_table *table = table_of(query->set);
+    /* The guard must see the rows that a new rule of the source would remove from the target. */
+    bool own_rules = query->keys_only && !side->is_source && table->target;
     struct copy_tries tries = { 0 };
     struct base_status status;
     bool broke;
 
-    request.table_name = table_of(query->set)->name;
+    no_values.filter_case = NAME(ROW_FILTER__FILTER_STRIP_VALUE_TRANSFORMER);
+    no_values.strip_value_transformer = true;
+    request.filter = query->keys_only ? &no_values : NULL;
+    request.table_name = table->name;
     request.app_profile_id = ch_data_str(side->app_profile);
     request.rows = row_set_of(query, &page->arena);
     request.rows_limit = (int64_t)query->limit;
     do {
-        struct reading reading = { query, page, ch_wall_us(copy->cli->env) };
+        struct reading reading = { query, page, own_rules ? table->target : table->source,
+                                   ch_wall_us(copy->cli->env) };
 
         tab_chunk_reader_init(&reading.chunks, false);
         status = copy_stream(side, METHOD(READ_ROWS), &request, chunks_take, &reading);
@@ -404,6 +413,9 @@ const struct copy_api copy_bigtable = { .name = "bigtable",
                                         .changes_have_deletions = true,
                                         .survey = copy_bigtable_survey,
                                         .source_check = copy_bigtable_source_check,
+                                        .set_identify = copy_bigtable_identify,
+                                        .groups_count = copy_bigtable_families_count,
+                                        .lacks_family = copy_bigtable_lacks_family,
                                         .schema = copy_bigtable_schema,
                                         .split = split,
                                         .writes_check = writes_check,

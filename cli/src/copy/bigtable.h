@@ -33,6 +33,17 @@ struct base_status copy_bigtable_changes(struct copy *copy, struct copy_keys *ke
                                          bool *found) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_bigtable_changes_check(struct copy *copy,
                                                const struct copy_set *set) CH_WAITS BASE_MUST_CHECK;
+/* Renews the set's stream_token. It zeroes since_us unless the stream is that of the last pass. */
+struct base_status copy_bigtable_stream_identify(struct copy *copy,
+                                                 struct copy_set *set) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- bigtable_guard.c: these are functions of struct copy_api ---- */
+struct base_status copy_bigtable_identify(struct copy *copy,
+                                          struct copy_set *set) CH_WAITS BASE_MUST_CHECK;
+void copy_bigtable_families_count(struct copy_census *census, const struct copy_set *set,
+                                  const struct copy_item *from, const struct copy_item *to,
+                                  struct base_arena *scratch);
+bool copy_bigtable_lacks_family(const void *from, const void *to);
 
 /* ---- bigtable.c ---- */
 /* The source's sample of row keys, in order, and the table's size. */

@@ -157,6 +157,83 @@ static struct base_status profile_blame(struct base_status status)
                                     "routing, which --from-app-profile names");
 }
 
+/* ---- the identity of a stream ----
+ * Google documents that it refuses a start time from before a stream's creation. Strata reads such
+ * a stream from its beginning, so a new table would seem to have no changes. But it refuses the
+ * continuation token of another stream. */
+
+static struct base_status token_take(void *self, void *message, bool *enough)
+{
+    const PB(ReadChangeStreamResponse) *record = message;
+
+    *enough = true;
+    if (record->stream_record_case == RECORD(HEARTBEAT) && record->heartbeat->continuation_token)
+        base_buf_set(self, ch_bytes_of(record->heartbeat->continuation_token->token));
+    return BASE_STATUS_OK;
+}
+
+/* A read from now on begins with a heartbeat. A failure leaves `token` empty, and stops no copy,
+ * because the next pass can compare all rows instead. */
+static CH_WAITS void token_get(struct copy *copy, const struct copy_set *set,
+                               struct base_buf *token)
+{
+    PB(ReadChangeStreamRequest) request = request_of(&(struct following){ copy, set }, NULL);
+
+    base_status_drop(
+        copy_stream(&copy->source, METHOD(READ_CHANGE_STREAM), &request, token_take, token));
+}
+
+/* The read ends at once, because its end time is long past. */
+static CH_WAITS struct base_status token_check(struct copy *copy, const struct copy_set *set,
+                                               bool *accepted)
+{
+    PB(ReadChangeStreamRequest) request = request_of(&(struct following){ copy, set }, NULL);
+    PB(StreamContinuationTokens) tokens = NAME(STREAM_CONTINUATION_TOKENS__INIT);
+    PB(StreamContinuationToken) token = NAME(STREAM_CONTINUATION_TOKEN__INIT), *list = &token;
+    Google__Protobuf__Timestamp end = GOOGLE__PROTOBUF__TIMESTAMP__INIT;
+
+    *accepted = false;
+    if (!set->stream_token.len)
+        return BASE_STATUS_OK;
+    token.token = ch_data_of(base_buf_bytes(&set->stream_token));
+    tokens.tokens = &list;
+    tokens.n_tokens = 1;
+    request.start_from_case = NAME(READ_CHANGE_STREAM_REQUEST__START_FROM_CONTINUATION_TOKENS);
+    request.continuation_tokens = &tokens;
+    request.end_time = &end;
+    struct base_status status = copy_probe(&copy->source, METHOD(READ_CHANGE_STREAM), &request);
+
+    *accepted = !base_failed(status);
+    /* The second code says that the stream has just been turned off, or is still starting. */
+    return base_status_unless(base_status_unless(status, BASE_INVALID_ARGUMENT),
+                              BASE_FAILED_PRECONDITION);
+}
+
+/* The new token is taken before the old one is checked. If that passes, they have one stream. */
+struct base_status copy_bigtable_stream_identify(struct copy *copy, struct copy_set *set)
+{
+    struct base_buf token = { 0 };
+    bool same = false;
+
+    if (copy->source.is_google)
+        return BASE_STATUS_OK;
+    token_get(copy, set, &token);
+    struct base_status status = set->since_us ? token_check(copy, set, &same) : BASE_STATUS_OK;
+
+    if (!base_failed(status) && set->since_us && !same) {
+        printf("note: the change stream of %s may not reach back to the last pass, so all of it is "
+               "compared\n",
+               set->label);
+        set->since_us = 0;
+    }
+    if (!base_failed(status) && (token.len || !same))
+        base_buf_set(&set->stream_token, base_buf_bytes(&token));
+    base_buf_free(&token);
+    return status;
+}
+
+/* ---- the changes of a pass ---- */
+
 /* The partitions are read one by one, so that no row is compared twice at a time. */
 struct base_status copy_bigtable_changes(struct copy *copy, struct copy_keys *keys, bool *found)
 {
@@ -166,6 +243,9 @@ struct base_status copy_bigtable_changes(struct copy *copy, struct copy_keys *ke
     for (size_t i = 0; i < following.n_partitions && !base_failed(status) && !following.lost; i++)
         status = partition_read(&following, following.partitions[i]);
     *found = following.n_partitions > 0 && !following.lost;
+    /* The table may have been replaced since the pass began. */
+    if (*found && !base_failed(status) && !copy->source.is_google)
+        status = token_check(copy, keys->set, found);
     base_arena_free(&following.arena);
     base_buf_free(&following.token);
     return status;

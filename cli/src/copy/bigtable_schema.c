@@ -339,7 +339,7 @@ static int input_of(const copy_family *family)
     return type && type->kind_case ? (int)type->kind_case : NAME(TYPE__KIND_BYTES_TYPE);
 }
 
-static CH_WAITS struct base_status family_copy(struct copy *copy, const struct copy_set *set,
+static CH_WAITS struct base_status family_copy(struct copy *copy, struct copy_set *set,
                                                ProtobufCBinaryData name, const copy_family *wanted)
 {
     const struct copy_table *table = set->schema;
@@ -357,6 +357,8 @@ static CH_WAITS struct base_status family_copy(struct copy *copy, const struct c
         copy_difference(copy, "differs", family_text(copy, set, "the type of ", name));
     if (present && is_same(copy, present->gc_rule, wanted->gc_rule))
         return BASE_STATUS_OK;
+    if (present)
+        BASE_TRY(copy_guard_rule(copy, set));
     request.name = table->name;
     if (!copy_schema_step(copy, family_text(copy, set, present ? "the GC rule of " : "", name)))
         return copy_permission_check(copy, METHOD(MODIFY_COLUMN_FAMILIES), &request);
@@ -369,7 +371,7 @@ static CH_WAITS struct base_status family_copy(struct copy *copy, const struct c
         BASE_ALREADY_EXISTS);
 }
 
-static CH_WAITS struct base_status table_update(struct copy *copy, const struct copy_set *set)
+static CH_WAITS struct base_status table_update(struct copy *copy, struct copy_set *set)
 {
     const struct copy_table *table = set->schema;
     const PB(Table) *source = table->source, *target = table->target;

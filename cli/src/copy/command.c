@@ -59,6 +59,7 @@ static int flags_read(struct copy *copy, const struct cli_args *args)
     copy->reads.rate = cli_number(args, "--rate", 0);
     copy->parallel = cli_number(args, "--parallel", PARALLEL_DEFAULT);
     copy->overwrite = cli_has(args, "--overwrite");
+    copy->mass_delete = cli_has(args, "--allow-mass-delete");
     copy->quick = cli_has(args, "--quick");
     copy->follow = cli_has(args, "--follow");
     copy->catch_up = copy->follow || cli_has(args, "--catch-up");
@@ -77,6 +78,8 @@ static int flags_read(struct copy *copy, const struct cli_args *args)
         return cli_usage(args, "--from and --to are the same");
     if (verify && (check || copy->overwrite || copy->catch_up))
         return cli_usage(args, "--verify excludes --check, --overwrite, --catch-up and --follow");
+    if (verify && copy->mass_delete)
+        return cli_usage(args, "--verify deletes nothing, so it excludes --allow-mass-delete");
     if (copy->name_space && strcmp(copy->name_space, COPY_POOL) == 0)
         return cli_usage(args, "--namespace takes one name; leave it out to copy all namespaces");
     if (copy->quick && !check)
@@ -169,6 +172,9 @@ static const struct cli_flag common_flags[] = {
       "After the copy, make one more pass for what has changed in the source." },
     { "--follow", CLI_SWITCH, NULL,
       "After the copy, keep copying the source's changes until interrupted." },
+    { "--allow-mass-delete", CLI_SWITCH, NULL,
+      "Go on catching up or resuming even if the source has lost most of a table or kind, and "
+      "delete that in the target too." },
     { "--rate", CLI_NUMBER, "N", "Read at most N entities or rows a second.", 1, INT32_MAX },
     { "--parallel", CLI_NUMBER, "N", "Copy N key ranges at a time. The default is 8.", 1,
       PARALLEL_MAX },

@@ -22,6 +22,7 @@ struct join {
     struct copy_keys *suspects;
     struct copy_item writes[COPY_PAGE_ITEMS]; /* they point into the pages */
     size_t write_count, write_bytes;
+    size_t losses;             /* of the writes; see copy_is_loss */
     struct base_bytes handled; /* the last key since the last flush */
     uint64_t read, progress;   /* since the last flush */
     struct base_arena scratch;
@@ -85,13 +86,22 @@ static CH_WAITS struct base_status page_next(struct copy *copy, struct cursor *c
 
 /* ---- the join ---- */
 
+bool copy_is_loss(const struct copy *copy, const struct copy_item *from, const struct copy_item *to)
+{
+    return to &&
+           (!from || (copy->api->lacks_family && copy->api->lacks_family(from->value, to->value)));
+}
+
 static CH_WAITS struct base_status flush(struct join *join)
 {
     struct copy *copy = join->copy;
 
-    if (join->write_count)
+    if (join->write_count) {
+        BASE_TRY(copy_guard_write(copy, join->source.rest.set, join->losses));
         BASE_TRY(copy->api->write(copy, join->source.rest.set, join->writes, join->write_count,
                                   &join->scratch));
+    }
+    join->losses = 0;
     for (size_t i = 0; i < join->write_count; i++)
         ++*(join->writes[i].value ? &copy->written : &copy->deleted);
     if (join->range && join->handled.len) {
@@ -137,6 +147,7 @@ static CH_WAITS struct base_status pair_handle(struct join *join, const struct c
     write.replaces = to != NULL;
     join->writes[join->write_count++] = write;
     join->write_bytes += write.bytes;
+    join->losses += copy_is_loss(copy, from, to);
     return BASE_STATUS_OK;
 }
 
@@ -213,6 +224,70 @@ struct base_status copy_range_compare(struct copy *copy, struct copy_range *rang
             copy_keys_end(copy, &suspects, join_run(copy, query, range, twice ? &suspects : NULL)));
     range->done = !range->held;
     return BASE_STATUS_OK;
+}
+
+/* ---- counting for the guard ---- */
+
+/* *item is NULL at the end. */
+static CH_WAITS struct base_status cursor_peek(struct copy *copy, struct cursor *cursor,
+                                               const struct copy_item **item)
+{
+    while (cursor->at == cursor->page.count && !cursor->ended)
+        BASE_TRY(page_next(copy, cursor));
+    *item = cursor->at < cursor->page.count ? &cursor->page.items[cursor->at] : NULL;
+    return BASE_STATUS_OK;
+}
+
+/* The source is read only as far as the target has keys. */
+static CH_WAITS struct base_status cursors_count(struct copy *copy, struct copy_census *census,
+                                                 struct cursor *source, struct cursor *target,
+                                                 size_t most, struct base_arena *scratch)
+{
+    for (; most > 0; most--) {
+        const struct copy_item *from, *to;
+
+        BASE_TRY(cursor_peek(copy, target, &to));
+        if (!to)
+            break;
+        BASE_TRY(cursor_peek(copy, source, &from));
+        int order = from ? base_bytes_cmp(from->key, to->key) : 1;
+
+        if (order >= 0)
+            copy_census_take(copy, census, target->rest.set, order ? NULL : from, to, scratch);
+        base_arena_reset(scratch);
+        source->at += order <= 0;
+        target->at += order >= 0;
+    }
+    return BASE_STATUS_OK;
+}
+
+struct base_status copy_keys_count(struct copy *copy, struct copy_census *census,
+                                   struct copy_range range, size_t most)
+{
+    struct copy_query query = { .set = range.set,
+                                .after = base_buf_bytes(&range.after),
+                                .last = base_buf_bytes(&range.last),
+                                .keys_only = true,
+                                .limit = MIN(most, COPY_PAGE_ITEMS) };
+    bool empty =
+        range.set->target_lacks || (query.last.len && base_bytes_eq(query.after, query.last));
+    struct cursor source = { .side = &copy->source, .rest = query };
+    struct cursor target = { .side = &copy->target, .rest = query, .ended = empty };
+    struct base_arena scratch = { 0 };
+
+    /* An item that the source has expired sooner than the target is no loss. */
+    if (range.set->expires) {
+        target.rest.keys_only = false;
+        target.rest.limit = FIRST_PAGE_ITEMS;
+    }
+    struct base_status status = cursors_count(copy, census, &source, &target, most, &scratch);
+
+    base_buf_free(&source.after);
+    base_buf_free(&target.after);
+    base_arena_free(&source.page.arena);
+    base_arena_free(&target.page.arena);
+    base_arena_free(&scratch);
+    return status;
 }
 
 /* ---- lists of keys ---- */

@@ -5,16 +5,20 @@
  * of keys (compare.c). A copy writes the differences to the target, and --verify prints them.
  * --check reads only the source, and prints the items that the target would refuse.
  * Catching up finds the keys that have changed, and compares those. So any work can be repeated
- * after a kill, and no change is ever replayed. */
+ * after a kill, and no change is ever replayed. A guard stops a copy whose source has lost most of
+ * its data (guard.c). */
 #ifndef CLI_COPY_H
 #define CLI_COPY_H
 
 #include <sys/param.h>
 #include <uthash.h>
 
+#include "chassis/sync.h"
 #include "side.h"
 
 enum { COPY_PAGE_ITEMS = 500, COPY_SETS_MAX = 10000000 };
+/* The guard lets a set lose so many items, even if they are all, because a queue empties. */
+enum { COPY_FEW_ITEMS = 20 };
 
 /* The `space` of a set that spans namespaces (datastore_pool.c). No namespace has this name. */
 #define COPY_POOL "*"
@@ -34,6 +38,19 @@ struct copy_range {
     bool held;
 };
 
+/* What the guard knows of a set in the running pass. */
+enum copy_guard {
+    COPY_GUARD_UNCOUNTED, /* Its keys must be counted before anything is written to it. */
+    COPY_GUARD_COUNTED,   /* The source had most of its items. */
+    COPY_GUARD_BY_STREAM, /* Only items that the source's change stream names are written. */
+};
+
+struct copy_counts {
+    uint64_t items;  /* that the target has */
+    uint64_t lost;   /* those that the source lacks */
+    uint64_t shrunk; /* those for which copy_is_loss holds */
+};
+
 struct copy_set {
     struct base_bytes space, name; /* a table has no namespace */
     const char *label;             /* for people */
@@ -41,12 +58,22 @@ struct copy_set {
     bool listed;
     bool target_lacks;  /* it cannot even be read there */
     bool changes_kept;  /* the source can tell later what changes from now on */
+    bool expires;       /* only an item's value tells whether it has expired */
     const void *schema; /* the API's own; in the pass's arena */
     /* The state file has these. */
     int64_t since_us; /* the target has all earlier changes, once the ranges are done; 0: unknown */
     struct copy_range *ranges;
     size_t range_count;
+    /* The names of the source table's families, each with its length, after an empty name for the
+     * table itself. It is empty if the last pass has not met the table. */
+    struct base_buf families;
+    /* A continuation token, which only the change stream of the last pass accepts. Or empty. */
+    struct base_buf stream_token;
 
+    enum copy_guard guard;
+    struct copy_counts counts; /* of the latest census */
+    uint64_t losses_left;      /* until it is counted again */
+    struct ch_mutex counting;
     int64_t next_since_us;
     bool warned;
     UT_hash_handle hh;
@@ -60,7 +87,7 @@ struct copy_item {
 };
 
 struct copy_query {
-    const struct copy_set *set;
+    struct copy_set *set;
     struct base_bytes after, last;
     const struct base_bytes *keys; /* if there are some, they replace the range; sorted */
     size_t key_count;
@@ -84,6 +111,7 @@ struct copy_keys {
 };
 
 struct copy;
+struct copy_census;
 struct copy_api {
     const char *name, *items; /* "datastore", "entities" */
     bool progress_in_bytes;
@@ -92,6 +120,17 @@ struct copy_api {
     struct base_status (*survey)(struct copy *copy) CH_WAITS_SLOT;
     /* After a pass: fails if a restore has begun to fill a set of the source. It may be NULL. */
     struct base_status (*source_check)(struct copy *copy) CH_WAITS_SLOT;
+    /* Before a pass, also for a set that is no longer listed: compares the source's set with the
+     * one that the last pass met. It zeroes since_us if `changes` would miss something, and fails
+     * if the guard stops the copy. It may be NULL. */
+    struct base_status (*set_identify)(struct copy *copy, struct copy_set *set) CH_WAITS_SLOT;
+    /* Calls copy_census_add for each group, other than its set, that the target's item `to` is in.
+     * `from` is NULL if the source lacks the key. */
+    void (*groups_count)(struct copy_census *census, const struct copy_set *set,
+                         const struct copy_item *from, const struct copy_item *to,
+                         struct base_arena *scratch);
+    /* Whether the value `to` has cells in a family in which `from` has none. It may be NULL. */
+    bool (*lacks_family)(const void *from, const void *to);
     /* Offers copy_schema_step each change that the target's schema needs. */
     struct base_status (*schema)(struct copy *copy) CH_WAITS_SLOT;
     /* For --check: asks the target whether it would take writes, and changes nothing. */
@@ -136,18 +175,22 @@ struct copy {
     size_t name_count;      /* 0: all */
     int64_t parallel;
     struct copy_pace reads, writes; /* of items */
-    bool overwrite, catch_up, follow, quick;
+    bool overwrite, catch_up, follow, quick, mass_delete;
     /* The state file. */
     const char *identity, *state_path;
-    struct copy_set *sets; /* a hash table */
-    bool complete;         /* the first pass is over */
+    struct copy_set *sets;     /* a hash table */
+    bool complete;             /* the first pass is over */
+    struct base_buf source_id; /* the uid of the database that was copied, or empty */
     uint64_t progress;
     uint64_t verified; /* --verify: the items that the ranges have passed */
     int64_t first_us;  /* --verify: when its first run began */
     bool unsaved;      /* --verify cannot write the file, and goes on without it */
     /* The running pass. */
     struct base_arena pass;
-    bool surveyed;    /* this command has printed its notes */
+    struct base_bytes surveyed_id; /* the source's uid now; empty if it has none */
+    struct copy_census *census;    /* while the workers count */
+    bool resumed;                  /* this command has continued from the state file */
+    bool surveyed;                 /* this command has printed its notes */
     bool schema_left; /* `schema` has left something for a second call, after the data */
     const struct ch_method **probed; /* by copy_permission_check */
     size_t n_probed;
@@ -160,6 +203,34 @@ struct copy {
 
 /* ---- passes.c ---- */
 struct base_status copy_run(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* These have the workers call `job` for each set, or for each range of the listed sets. */
+typedef struct base_status copy_set_job(struct copy *copy, struct copy_set *set);
+typedef struct base_status copy_range_job(struct copy *copy, struct copy_range *range);
+struct base_status copy_sets_visit(struct copy *copy, copy_set_job *job) CH_WAITS BASE_MUST_CHECK;
+struct base_status copy_ranges_visit(struct copy *copy,
+                                     copy_range_job *job) CH_WAITS BASE_MUST_CHECK;
+/* Cuts the set into ranges by samples of the source, unless it has ranges. */
+struct base_status copy_set_split(struct copy *copy, struct copy_set *set) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- guard.c ---- */
+/* The first pass of a new copy is not guarded, because there only --overwrite deletes. */
+bool copy_is_guarded(const struct copy *copy);
+/* The error with which the guard stops a copy. */
+struct base_status copy_guard_stop(const char *finding) BASE_MUST_CHECK;
+/* Call it before each pass that writes, guarded or not. It changes nothing in the target. */
+struct base_status copy_guard_pass(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* Call it before a GC rule of the target changes, because that may delete rows too. */
+struct base_status copy_guard_rule(struct copy *copy,
+                                   struct copy_set *set) CH_WAITS BASE_MUST_CHECK;
+/* Call it before each write, with the number of its items for which copy_is_loss holds. */
+struct base_status copy_guard_write(struct copy *copy, struct copy_set *set,
+                                    size_t losses) CH_WAITS BASE_MUST_CHECK;
+/* Counts the target's item `to`. `from` is NULL if the source lacks its key. */
+void copy_census_take(struct copy *copy, struct copy_census *census, struct copy_set *set,
+                      const struct copy_item *from, const struct copy_item *to,
+                      struct base_arena *scratch);
+/* Counts an item in the group that this text names for people. The text is copied. */
+void copy_census_add(struct copy_census *census, const char *label, bool lost);
 
 /* ---- report.c ---- */
 /* Prints a note of the check, in the first survey only. */
@@ -184,6 +255,12 @@ struct base_status copy_permission_check(struct copy *copy, const struct ch_meth
 /* Advances the range's `after` as it goes. */
 struct base_status copy_range_compare(struct copy *copy,
                                       struct copy_range *range) CH_WAITS BASE_MUST_CHECK;
+/* Gives the census the target's items in the range, but looks at no more than `most` keys. */
+struct base_status copy_keys_count(struct copy *copy, struct copy_census *census,
+                                   struct copy_range range, size_t most) CH_WAITS BASE_MUST_CHECK;
+/* Whether the target would lose the item `to`, or a family of it. Either item may be NULL. */
+bool copy_is_loss(const struct copy *copy, const struct copy_item *from,
+                  const struct copy_item *to);
 /* _add compares the keys when there are enough, and _end compares the rest unless `status` is a
  * failure. _end frees them. */
 struct base_status copy_keys_add(struct copy *copy, struct copy_keys *keys,

@@ -236,7 +236,7 @@ static CH_WAITS struct base_status name_check(struct copy *copy, struct base_byt
 {
     struct copy_side *sides[] = { &copy->source, &copy->target };
 
-    for (const struct copy_set *set = copy->sets; set; set = set->hh.next) {
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next) {
         for (int i = 0; i < 2 && set->listed && base_bytes_eq(set->name, name); i++) {
             struct copy_query query = { set, .keys_only = true, .limit = 1 };
             struct copy_page page = { 0 };
@@ -503,9 +503,29 @@ static const char *key_text(struct base_arena *arena, const struct copy_set *set
     return cli_one_line(arena, base_bytes_str(text));
 }
 
+/* A pool hides its kinds and namespaces, and any of them may vanish alone. Kinds that are each too
+ * small to be guarded may also vanish together, as a namespace or from all namespaces. */
+static void groups_count(struct copy_census *census, const struct copy_set *set,
+                         const struct copy_item *from, const struct copy_item *to,
+                         struct base_arena *scratch)
+{
+    const qry_key *key = ((const qry_entity *)to->value)->key;
+    const char *kind = cli_one_line(scratch, ch_bytes_of(key->path[key->n_path - 1]->kind));
+    struct base_bytes name = qry_name_space_of(key);
+    const char *space =
+        name.len ? base_arena_printf(scratch, "the namespace %s", cli_one_line(scratch, name))
+                 : "the default namespace";
+
+    if (copy_is_pool(set))
+        copy_census_add(census, base_arena_printf(scratch, "%s in %s", kind, space), !from);
+    copy_census_add(census, space, !from);
+    copy_census_add(census, base_arena_printf(scratch, "%s in all namespaces", kind), !from);
+}
+
 const struct copy_api copy_datastore = { .name = "datastore",
                                          .items = "entities",
                                          .survey = survey,
+                                         .groups_count = groups_count,
                                          .schema = copy_datastore_schema,
                                          .writes_check = copy_datastore_writes_check,
                                          .item_check = copy_datastore_item_check,

@@ -350,8 +350,14 @@ struct base_status copy_datastore_settings_survey(struct copy *copy)
         ttl->next = ttls;
         ttls = ttl;
     }
-    for (struct copy_set *set = copy->sets; set; set = set->hh.next)
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next) {
         set->schema = ttls;
+        set->expires = false;
+        for (const struct copy_ttl *ttl = ttls; ttl; ttl = ttl->next)
+            set->expires |= !set->name.len || base_bytes_eq(ttl->kind, set->name);
+    }
+    if (source.database)
+        copy->surveyed_id = ch_bytes_of(source.database->uid);
     if (!source.database || copy->surveyed)
         return BASE_STATUS_OK;
     database_note(copy, source.database);

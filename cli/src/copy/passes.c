@@ -19,16 +19,27 @@ enum {
 
 struct crew {
     struct copy *copy;
-    bool planning;        /* a job is then a set, and otherwise a range */
-    struct copy_set *set; /* has the next job */
+    copy_set_job *set_job;     /* NULL if the jobs are ranges */
+    copy_range_job *range_job; /* NULL if the jobs are sets */
+    struct copy_set *set;      /* has the next job */
     size_t range;
     size_t running;
     struct ch_cond ended;
     struct base_status failure; /* the first one */
 };
 
-static CH_WAITS struct base_status set_cut(struct copy *copy, struct copy_set *set, bool keys_only)
+/* From when on the pass may miss changes, so that the next one must look for them. */
+static int64_t missed_since_us(const struct copy *copy, const struct copy_set *set)
 {
+    return set->changes_kept ? copy->began_us - MARGIN_US : 0;
+}
+
+struct base_status copy_set_split(struct copy *copy, struct copy_set *set)
+{
+    if (set->range_count) /* The copy resumes, or the guard has cut the set. */
+        return BASE_STATUS_OK;
+    if (!copy->complete)
+        set->since_us = missed_since_us(copy, set);
     struct base_arena arena = { 0 };
     struct base_bytes *keys = NULL;
     size_t count = 0, ranges = (size_t)copy->parallel * RANGES_A_WORKER, kept = 0;
@@ -39,8 +50,6 @@ static CH_WAITS struct base_status set_cut(struct copy *copy, struct copy_set *s
         keys[kept++] = keys[i];
     if (!base_failed(status))
         copy_set_cut(set, keys, kept);
-    for (size_t i = 0; i < set->range_count; i++)
-        set->ranges[i].keys_only = keys_only;
     base_arena_free(&arena);
     return status;
 }
@@ -50,14 +59,11 @@ static CH_WAITS struct base_status set_plan(struct copy *copy, struct copy_set *
     struct copy_keys changed = { set };
     bool found = false;
 
-    set->next_since_us = set->changes_kept ? copy->began_us - MARGIN_US : 0;
-    if (!copy->complete) {
-        if (set->range_count) /* The copy resumes. */
-            return BASE_STATUS_OK;
-        set->since_us = set->next_since_us;
-        return set_cut(copy, set, false);
-    }
-    copy_set_clear(set);
+    if (!set->listed)
+        return BASE_STATUS_OK;
+    set->next_since_us = missed_since_us(copy, set);
+    if (!copy->complete)
+        return copy_set_split(copy, set);
     if (set->changes_kept && set->since_us)
         BASE_TRY(copy_keys_end(copy, &changed, copy->api->changes(copy, &changed, &found)));
     if (found && copy->api->changes_have_deletions) {
@@ -69,7 +75,17 @@ static CH_WAITS struct base_status set_plan(struct copy *copy, struct copy_set *
                set->label);
         set->warned = true;
     }
-    return set_cut(copy, set, found);
+    if (set->guard == COPY_GUARD_BY_STREAM) /* The stream does not reach back after all. */
+        set->guard = COPY_GUARD_UNCOUNTED;
+    BASE_TRY(copy_set_split(copy, set));
+    for (size_t i = 0; i < set->range_count; i++)
+        set->ranges[i].keys_only = found;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status range_finish(struct copy *copy, struct copy_range *range)
+{
+    return range->done ? BASE_STATUS_OK : copy_range_compare(copy, range);
 }
 
 static void work(void *arg)
@@ -81,16 +97,13 @@ static void work(void *arg)
         struct copy_set *set = crew->set;
         struct base_status status = BASE_STATUS_OK;
 
-        if (set->listed && !crew->planning && crew->range < set->range_count) {
-            struct copy_range *range = &set->ranges[crew->range++];
-
-            if (!range->done)
-                status = copy_range_compare(crew->copy, range);
+        if (set->listed && crew->range_job && crew->range < set->range_count) {
+            status = crew->range_job(crew->copy, &set->ranges[crew->range++]);
         } else {
             crew->set = set->hh.next;
             crew->range = 0;
-            if (set->listed && crew->planning)
-                status = set_plan(crew->copy, set);
+            if (crew->set_job)
+                status = crew->set_job(crew->copy, set);
         }
         status = base_status_wrap(status, "%s", set->label);
         if (status.code == BASE_PERMISSION_DENIED) /* Each table has its own policy. */
@@ -112,7 +125,7 @@ static CH_WAITS struct base_status crew_watch(struct crew *crew)
     };
     struct copy *copy = crew->copy;
     struct ch_env *env = copy->cli->env;
-    bool first = !copy->complete && !crew->planning;
+    bool first = !copy->complete && crew->range_job == range_finish;
     struct cli_progress bar = { env, verbs[copy->mode],
                                 copy->api->progress_in_bytes ? NULL : copy->api->items };
     size_t turns = 0, turns_a_save = HASH_COUNT(copy->sets) / SETS_A_SAVE + 1;
@@ -131,9 +144,10 @@ static CH_WAITS struct base_status crew_watch(struct crew *crew)
     return base_status_copy(&crew->failure);
 }
 
-static CH_WAITS struct base_status crew_run(struct copy *copy, bool planning)
+static CH_WAITS struct base_status crew_run(struct copy *copy, copy_set_job *set_job,
+                                            copy_range_job *range_job)
 {
-    struct crew crew = { copy, planning, copy->sets };
+    struct crew crew = { copy, set_job, range_job, copy->sets };
     struct base_status status = BASE_STATUS_OK;
     struct ch_gate gate;
 
@@ -149,6 +163,16 @@ static CH_WAITS struct base_status crew_run(struct copy *copy, bool planning)
     return status;
 }
 
+struct base_status copy_sets_visit(struct copy *copy, copy_set_job *job)
+{
+    return crew_run(copy, job, NULL);
+}
+
+struct base_status copy_ranges_visit(struct copy *copy, copy_range_job *job)
+{
+    return crew_run(copy, NULL, job);
+}
+
 /* ---- passes ---- */
 
 static CH_WAITS struct base_status survey(struct copy *copy)
@@ -157,13 +181,14 @@ static CH_WAITS struct base_status survey(struct copy *copy)
     for (struct copy_set *set = copy->sets; set; set = set->hh.next)
         set->listed = false;
     copy->read = copy->written = copy->deleted = copy->total = 0;
+    copy->surveyed_id = BASE_BYTES_EMPTY;
     copy->began_us = ch_wall_us(copy->cli->env);
     return copy->api->survey(copy);
 }
 
 /* Finds a set of which the side has an item. NULL: there is none. */
 static CH_WAITS struct base_status data_find(struct copy *copy, struct copy_side *side,
-                                             const struct copy_set **found)
+                                             struct copy_set **found)
 {
     for (*found = copy->sets; *found; *found = (*found)->hh.next) {
         struct copy_query query = { *found, .keys_only = true, .limit = 1 };
@@ -183,11 +208,12 @@ static CH_WAITS struct base_status data_find(struct copy *copy, struct copy_side
 /* Decides whether the copy resumes, begins, or is refused. */
 static CH_WAITS struct base_status target_check(struct copy *copy, bool has_state)
 {
-    const struct copy_set *filled;
+    struct copy_set *filled;
 
     BASE_TRY(data_find(copy, &copy->target, &filled));
     if (filled && has_state && (!copy->complete || copy->catch_up)) {
         printf("resuming from %s\n", copy->state_path);
+        copy->resumed = true;
         return BASE_STATUS_OK;
     }
     if (filled && !copy->overwrite)
@@ -224,10 +250,10 @@ static CH_WAITS struct base_status sets_compare(struct copy *copy)
 
     BASE_TRY(copy_obstacle(copy, copy->api->schema(copy)));
     copy->surveyed = true;
-    BASE_TRY(crew_run(copy, true));
+    BASE_TRY(copy_sets_visit(copy, set_plan));
     if (saves && !copy->complete)
         BASE_TRY(copy_state_save(copy));
-    struct base_status status = crew_run(copy, false);
+    struct base_status status = copy_ranges_visit(copy, range_finish);
 
     if (saves && !base_failed(status) && copy->api->source_check)
         status = copy->api->source_check(copy);
@@ -240,6 +266,7 @@ static CH_WAITS struct base_status pass_run(struct copy *copy)
 {
     bool first = !copy->complete;
 
+    BASE_TRY(copy_guard_pass(copy));
     copy_state_forget_verify(copy);
     BASE_TRY(sets_compare(copy));
     if (copy->schema_left)
@@ -281,7 +308,7 @@ static CH_WAITS struct base_status check(struct copy *copy, bool has_state)
 static CH_WAITS struct base_status verify_begin(struct copy *copy, bool has_state)
 {
     int64_t age_s = (copy->began_us - copy->first_us) / 1000000;
-    const struct copy_set *filled = NULL;
+    struct copy_set *filled = NULL;
 
     if (has_state && age_s >= 0 && age_s < VERIFY_RESUMES_S)
         BASE_TRY(data_find(copy, &copy->target, &filled));

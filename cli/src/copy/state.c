@@ -1,9 +1,11 @@
 /* state.c: the sets of a copy, and the file in the current directory that lets it resume.
  *
- * The file has MAGIC, the identity, `complete`, the progress, the sets, and a CRC-32C of all that.
- * A set has its namespace, its name, since_us, and its ranges, each with both bounds and `done`.
- * Numbers are varints, and strings have their length in front. The file may lag behind the
- * target, but it never runs ahead.
+ * The file has MAGIC, the identity, `complete`, source_id, the progress, the sets, and a CRC-32C of
+ * all that. A set has its namespace, its name, since_us, `families`, stream_token, and its ranges,
+ * each with both bounds and `done`. Numbers are varints, and strings have their length in front.
+ * The file may lag behind the target, but it never runs ahead.
+ *
+ * Releases up to 1.4.0 write OLD_MAGIC, and leave out source_id, `families` and stream_token.
  *
  * The file of --verify has another name, and `verified` and first_us after the progress. It exists
  * only until that run has reached its result. */
@@ -12,7 +14,8 @@
 #include "base/codec.h"
 #include "copy.h"
 
-#define MAGIC "strata copy 1\n"
+#define MAGIC "strata copy 2\n"
+#define OLD_MAGIC "strata copy 1\n"
 
 enum { STATE_BYTES_MAX = INT32_MAX };
 
@@ -85,7 +88,10 @@ void copy_state_reset(struct copy *copy)
     for (struct copy_set *set = copy->sets; set; set = set->hh.next) {
         copy_set_clear(set);
         set->since_us = 0;
+        base_buf_free(&set->families);
+        base_buf_free(&set->stream_token);
     }
+    base_buf_free(&copy->source_id);
     copy->complete = false;
     copy->progress = copy->verified = 0;
 }
@@ -125,6 +131,7 @@ struct base_status copy_state_save(struct copy *copy)
     base_buf_put_str(&out, MAGIC);
     base_buf_put_lenbytes(&out, base_bytes_str(copy->identity));
     base_buf_put_u8(&out, copy->complete);
+    base_buf_put_lenbytes(&out, base_buf_bytes(&copy->source_id));
     base_buf_put_varint(&out, copy->progress);
     if (copy->mode == COPY_VERIFY) {
         base_buf_put_varint(&out, copy->verified);
@@ -136,6 +143,8 @@ struct base_status copy_state_save(struct copy *copy)
         base_buf_put_lenbytes(&out, set->space);
         base_buf_put_lenbytes(&out, set->name);
         base_buf_put_varint(&out, (uint64_t)set->since_us);
+        base_buf_put_lenbytes(&out, base_buf_bytes(&set->families));
+        base_buf_put_lenbytes(&out, base_buf_bytes(&set->stream_token));
         base_buf_put_varint(&out, count);
         for (size_t i = 0; i < count; i++) {
             base_buf_put_lenbytes(&out, base_buf_bytes(&set->ranges[i].after));
@@ -155,7 +164,17 @@ struct base_status copy_state_save(struct copy *copy)
     return BASE_STATUS_OK;
 }
 
-static bool set_take(struct copy *copy, struct base_bytes *in)
+static bool buf_take(struct base_bytes *in, struct base_buf *out)
+{
+    struct base_bytes bytes;
+
+    if (!base_take_lenbytes(in, &bytes))
+        return false;
+    base_buf_set(out, bytes);
+    return true;
+}
+
+static bool set_take(struct copy *copy, bool old, struct base_bytes *in)
 {
     struct base_bytes space, name, after, last;
     struct copy_set *set;
@@ -163,8 +182,10 @@ static bool set_take(struct copy *copy, struct base_bytes *in)
     uint8_t done;
 
     if (!base_take_lenbytes(in, &space) || !base_take_lenbytes(in, &name) ||
-        !base_take_varint(in, &since_us) || !base_take_varint(in, &count) ||
-        base_status_drop(copy_set_get(copy, space, name, &set)) != BASE_OK)
+        !base_take_varint(in, &since_us) ||
+        base_status_drop(copy_set_get(copy, space, name, &set)) != BASE_OK ||
+        (!old && (!buf_take(in, &set->families) || !buf_take(in, &set->stream_token))) ||
+        !base_take_varint(in, &count))
         return false;
     set->since_us = (int64_t)since_us;
     for (; count > 0; count--) {
@@ -185,9 +206,13 @@ static bool state_take(struct copy *copy, struct base_bytes in)
     if (in.len < 4 || base_crc32c(0, in.data, in.len - 4) != base_get_le32(in.data + in.len - 4))
         return false;
     in.len -= 4;
-    if (!base_take_bytes(&in, strlen(MAGIC), &magic) || !base_bytes_eq_str(magic, MAGIC) ||
-        !base_take_lenbytes(&in, &identity) || !base_bytes_eq_str(identity, copy->identity) ||
-        !base_take_u8(&in, &complete) || !base_take_varint(&in, &copy->progress))
+    if (!base_take_bytes(&in, strlen(MAGIC), &magic))
+        return false;
+    bool old = base_bytes_eq_str(magic, OLD_MAGIC);
+
+    if ((!old && !base_bytes_eq_str(magic, MAGIC)) || !base_take_lenbytes(&in, &identity) ||
+        !base_bytes_eq_str(identity, copy->identity) || !base_take_u8(&in, &complete) ||
+        (!old && !buf_take(&in, &copy->source_id)) || !base_take_varint(&in, &copy->progress))
         return false;
     if (copy->mode == COPY_VERIFY &&
         (!base_take_varint(&in, &copy->verified) || !base_take_varint(&in, &first_us)))
@@ -195,7 +220,7 @@ static bool state_take(struct copy *copy, struct base_bytes in)
     copy->first_us = (int64_t)first_us;
     copy->complete = complete;
     while (in.len)
-        if (!set_take(copy, &in))
+        if (!set_take(copy, old, &in))
             return false;
     return true;
 }
