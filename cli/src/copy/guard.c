@@ -199,7 +199,8 @@ static struct base_status source_identify(struct copy *copy)
     if (!copy->surveyed_id.len || base_bytes_eq(known, copy->surveyed_id))
         return BASE_STATUS_OK;
     if (known.len && copy_is_guarded(copy))
-        return copy_guard_stop("the source's database has another uid than the one that was copied");
+        return copy_guard_stop(
+            "the source's database has another uid than the one that was copied");
     for (struct copy_set *set = copy->sets; set && known.len; set = set->hh.next) {
         copy_set_clear(set);
         set->since_us = 0;
