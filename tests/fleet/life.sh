@@ -26,6 +26,7 @@ cell_begin() {
   cp "config/strata/contexts/$1/admin/cell.pem" roots.pem
 }
 master_host() { "$strata" masters | awk '/:7340 .* leader /{print substr($2, 2)}'; }
+masters_together() { [ "$("$strata" masters | grep -owE 'm[0-9]' | sort -u | wc -l)" = 3 ] || fail "the masters are apart: $("$strata" masters)"; }
 shards_use() { [ "$("$strata" shards | grep -oE 'txserver/[0-9]+' | sort -u | wc -l)" -ge "$1" ]; }
 
 step "init"
@@ -51,6 +52,7 @@ host_new 1
 writes_go_on
 host_join 1 "$("$strata" machine replace m1 --yes)"
 eventually whole
+masters_together
 writes_go_on
 
 leader=$(master_host)
@@ -69,6 +71,7 @@ says 'locked out' "$strata" machine forget "m$leader" --yes
 eventually refused "m$leader is not on the roster" on "$leader" "$strata" status
 host_kill "$leader"
 eventually whole
+masters_together
 writes_go_on
 
 step "an upgrade"

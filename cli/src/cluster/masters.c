@@ -13,7 +13,7 @@
 #include "common/group.h"
 #include "etcd.h"
 
-enum { JOIN_MS = 30000, POLL_MS = 50, SAFE = 3 };
+enum { JOIN_MS = 30000, PLACED_MS = 3000, POLL_MS = 50, SAFE = 3 };
 
 static const char clusters[] = "clustermaster", blocks[] = "blockmaster";
 
@@ -216,26 +216,52 @@ static CH_WAITS struct base_status clustermaster_remove(struct cli *cli, const c
                          base_arena_printf(&cli->arena, "%s/master", cli_machine_dir(cli, name)));
 }
 
-/* The machine that should get the clustermaster of one that leaves: in a zone without one, if there
- * is any. NULL: none has room. */
-static const char *heir(struct cli *cli, const CLI_PB(ListMachinesReply) * machines)
+/* Lists the blockmasters. One whose machine was just forgotten is placed within a moment. */
+static CH_WAITS struct base_status blockmasters_placed(struct cli *cli, struct cli_group *view)
+{
+    ch_time deadline = ch_in(cli->env, PLACED_MS * CH_MS);
+    bool placed;
+
+    do {
+        *view = (struct cli_group){ .name = blocks };
+        BASE_TRY(base_status_unless(cli_group_add_job(cli, blocks, &cli->arena, view),
+                                    BASE_NOT_FOUND)); /* a witness has none */
+        placed = true;
+        for (size_t i = 0; i < view->count; i++)
+            placed = placed && *view->members[i].machine;
+    } while (!placed && cli_poll(cli, POLL_MS, deadline));
+    return BASE_STATUS_OK;
+}
+
+/* The machine that should get the clustermaster of one that leaves. A machine with a blockmaster is
+ * best, because a recovery needs both logs. Next comes one in a zone that would have no
+ * clustermaster. NULL: none has room. */
+static const char *heir(struct cli *cli, const CLI_PB(ListMachinesReply) * machines,
+                        const struct cli_group *blockmasters, const char *leaving)
 {
     const char *best = NULL;
+    int best_rank = -1;
 
     for (size_t i = 0; i < machines->n_machines; i++) {
         const CLI_PB(Machine) *machine = machines->machines[i];
         const char *name = cli_str(cli, machine->name);
-        bool alone = true;
+        bool alone = true, has_blockmaster = false;
 
         if (!machine->up || machine->mode != CLI_MACHINE(OPEN) || !cli_machine_find(cli, name) ||
             cli_has_master(cli, name))
             continue;
         for (size_t k = 0; k < cli->cell.master_count; k++)
-            alone = alone && strcmp(cli_machine_find(cli, cli->cell.masters[k])->zone,
-                                    cli_str(cli, machine->zone)) != 0;
-        if (alone)
-            return name;
-        best = best ? best : name;
+            alone = alone && (strcmp(cli->cell.masters[k], leaving) == 0 ||
+                              strcmp(cli_machine_find(cli, cli->cell.masters[k])->zone,
+                                     cli_str(cli, machine->zone)) != 0);
+        for (size_t k = 0; k < blockmasters->count; k++)
+            has_blockmaster |= strcmp(blockmasters->members[k].machine, name) == 0;
+        int rank = 2 * has_blockmaster + alone;
+
+        if (rank > best_rank) {
+            best = name;
+            best_rank = rank;
+        }
     }
     return best;
 }
@@ -273,6 +299,7 @@ static CH_WAITS int count_set(struct cli *cli, const struct cli_args *args)
 struct base_status cli_master_replace(struct cli *cli, const char *name)
 {
     CLI_PB(ListMachinesReply) *machines = NULL;
+    struct cli_group blockmasters;
     const char *next;
 
     if (cli_is_fleet(cli))
@@ -280,7 +307,8 @@ struct base_status cli_master_replace(struct cli *cli, const char *name)
     if (!cli_has_master(cli, name))
         return BASE_STATUS_OK;
     BASE_TRY(cli_machines_list(cli, CLI_CALL_MS, &machines));
-    next = heir(cli, machines);
+    BASE_TRY(blockmasters_placed(cli, &blockmasters));
+    next = heir(cli, machines, &blockmasters, name);
     if (next) {
         BASE_TRY(clustermaster_add(cli, next));
         printf("  machine %s has a clustermaster now\n", next);

@@ -31,6 +31,8 @@ struct base_status clu__own_certificate(struct clu_master *master, struct base_a
 
 /* ---- seating.c: the leader gives and takes seats ---- */
 ch_fiber_fn clu__seating_fiber;
+/* Sets `has_master` of each machine, for the scheduler. It also serves a cluster without seats. */
+void clu__masters_mark(struct clu_master *master, struct base_arena *arena);
 /* Before a machine is forgotten. FAILED_PRECONDITION: the group would stop without it. When it is
  * the leader's own, leadership is handed over, and the status sends the caller there. */
 struct base_status clu__seat_check_leave(struct clu_master *master, const char *machine,

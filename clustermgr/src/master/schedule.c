@@ -16,9 +16,10 @@
  * 7. The plan depends on the view alone: the same view gives the same plan.
  *
  * Tasks are placed in the order of bands, then jobs by name, then index. Each goes to the cheapest
- * machine that fits. What costs most is another task of the job on the machine, then in the zone,
- * then an unmet wish, then measured load, then uneven reservations, then one resource stranded
- * beside another that is used up (Borg, 3.2). */
+ * machine that fits. What costs most is another task of the job on the machine, then a blockmaster
+ * away from the clustermasters, then another task in the zone, then an unmet wish, then measured
+ * load, then uneven reservations, then one resource stranded beside another that is used up
+ * (Borg, 3.2). */
 #include "schedule.h"
 
 #include <inttypes.h>
@@ -250,6 +251,7 @@ enum {
     COST_EXTRA = 200000,
     COST_SMALL_MACHINE = 100000,
     COST_SAME_MACHINE = 1000,
+    COST_NO_MASTER = 700,
     COST_SAME_ZONE = 300,
     COST_WISH = 200,
     COST_LOAD = 150,
@@ -280,6 +282,8 @@ static double cost_of(const struct pass *pass, const struct clu_view_job *job, s
         cost += COST_SMALL_MACHINE;
     if (job->overflows && pass->on_machine[machine] > view->further)
         cost += COST_EXTRA;
+    if (job->beside_masters && !view->has_master)
+        cost += COST_NO_MASTER;
     for (size_t i = 0; i < job->constraint_count; i++)
         if (job->constraints[i].soft && !clu_constraint_met(&job->constraints[i], view))
             cost += COST_WISH;

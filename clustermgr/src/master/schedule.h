@@ -34,8 +34,9 @@ struct clu_view_machine {
     struct clu_resources reserved; /* by the jobs that are not in the view */
     uint32_t further;              /* tasks of a shares_port job that it runs beside the first */
     bool degraded;
-    uint32_t extra; /* tasks of an overflowing job that it runs beyond `further` */
-    double load;    /* measured, from 0 to 1; 0 where it is not to count */
+    uint32_t extra;  /* tasks of an overflowing job that it runs beyond `further` */
+    double load;     /* measured, from 0 to 1; 0 where it is not to count */
+    bool has_master; /* it runs a clustermaster, or is about to */
 };
 struct clu_view_job {
     const char *name;
@@ -49,7 +50,8 @@ struct clu_view_job {
      * machines, its tasks prefer large ones. */
     bool shares_port;
     uint32_t spread;
-    bool overflows; /* it shares its port, and has more tasks than idle machines run */
+    bool overflows;      /* it shares its port, and has more tasks than idle machines run */
+    bool beside_masters; /* its tasks prefer the machines that have a clustermaster */
 };
 struct clu_view_task {
     int32_t job; /* index of its job */

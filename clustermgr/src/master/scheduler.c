@@ -10,6 +10,7 @@
 #include "chassis/log.h"
 #include "chassis/version.h"
 #include "master.h"
+#include "roster.h"
 #include "scaling/demand.h"
 #include "scaling/switch.h"
 #include "schedule.h"
@@ -48,6 +49,7 @@ static void job_view(const struct clu_job *job, struct base_arena *arena, struct
         .generation = job->generation,
         .shares_port = clu_job_shares_port(spec),
         .spread = spec->autoscale ? spec->autoscale->min : 0,
+        .beside_masters = strcmp(job->name, CLU_BLOCKMASTER_JOB) == 0,
     };
     if (spec->resources)
         out->resources =
@@ -175,6 +177,7 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
             scaling ? clu__tasks_per_busy_machine(machine) - clu__tasks_per_machine(level, machine)
                     : 0,
             by_load ? MAX(machine->load.used, machine->load.starved) / 1000.0 : 0,
+            machine->has_master,
         };
     }
     RB_FOREACH(job, clu_jobs, &state->jobs)
@@ -260,6 +263,10 @@ static CH_WAITS struct base_status pass(struct clu_master *master, double *token
     ch_time begin = ch_now(master->env);
 
     clu__jobs_settle(master->state);
+    const struct clu_job *blockmasters = clu__job_find(master->state, CLU_BLOCKMASTER_JOB);
+
+    if (blockmasters && !blockmasters->settled)
+        clu__masters_mark(master, &arena);
     clu__view_make(master->state, &arena, &view, NULL, NULL);
     view.moves_max = *tokens > 0 ? (size_t)*tokens : 0;
     view.decisions_max = PLAN_MAX;

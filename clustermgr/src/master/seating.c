@@ -76,6 +76,17 @@ static void etcd_members_view(struct clu_master *master, struct base_arena *aren
     }
 }
 
+static bool has_blockmaster(const struct clu_state *state, const char *machine)
+{
+    for (uint32_t i = 0; i < CON_MEMBERS_MAX; i++) {
+        const struct clu_pin *pin = clu__pin_find(state, CLU_BLOCKMASTER_JOB, i);
+
+        if (pin && strcmp(pin->machine, machine) == 0)
+            return true;
+    }
+    return false;
+}
+
 static struct view view_make(struct clu_master *master, struct base_arena *arena)
 {
     const struct ch_roster *roster = &clu__roster(master)->all;
@@ -98,6 +109,7 @@ static struct view view_make(struct clu_master *master, struct base_arena *arena
             .seated = holder->seat != 0,
             .votes = alone && holder->seat,
             .heard = alone && up,
+            .has_blockmaster = has_blockmaster(master->state, holder->identity.name),
         };
     }
     if (master->node)
@@ -105,6 +117,49 @@ static struct view view_make(struct clu_master *master, struct base_arena *arena
     else if (master->etcd)
         etcd_members_view(master, arena, &view);
     return view;
+}
+
+static int seats_wanted(struct clu_master *master, struct base_arena *arena)
+{
+    return atoi(clu__setting(master, "clustermasters", "3", arena));
+}
+
+/* A machine that is forgotten frees a seat and a blockmaster at the same moment. So the machine
+ * that is about to get the seat counts too, or the two choices could cross. */
+static void seats_mark(struct clu_master *master, struct base_arena *arena)
+{
+    struct view view = view_make(master, arena);
+    struct clu_seat_step next =
+        clu_seats_next(view.machines, view.count, (size_t)seats_wanted(master, arena));
+
+    for (size_t i = 0; i < view.count; i++) {
+        struct clu_machine *machine =
+            clu__machine_find(master->state, view.holders[i].identity.name);
+
+        if (machine)
+            machine->has_master =
+                view.machines[i].seated || (next.kind == CLU_SEAT && next.machine == i);
+    }
+}
+
+void clu__masters_mark(struct clu_master *master, struct base_arena *arena)
+{
+    struct con_log_view group = { .count = 0 };
+    struct clu_machine *machine;
+
+    if (*master->config->credentials) {
+        seats_mark(master, arena);
+        return;
+    }
+    if (master->node || master->etcd)
+        con_log_look(master->log, &group);
+    RB_FOREACH(machine, clu_machines, &master->state->machines)
+    {
+        machine->has_master = false;
+        for (size_t i = 0; i < group.count; i++)
+            machine->has_master |= base_bytes_eq_str(
+                clu_host_of(base_bytes_str(group.members[i].member.address)), machine->address);
+    }
 }
 
 /* The others refuse a member without a seat at once. So a leader that is to leave hands over first,
@@ -196,7 +251,7 @@ static CH_WAITS struct base_status step(struct clu_master *master, struct base_a
                                         bool *settled)
 {
     struct view view = view_make(master, arena);
-    int wanted = atoi(clu__setting(master, "clustermasters", "3", arena));
+    int wanted = seats_wanted(master, arena);
 
     *settled = false;
     if (master->voters != view.voters) { /* watches tell their clients */

@@ -71,6 +71,9 @@ struct clu_probed {
     char *cause; /* why it is blamed now, or NULL */
     int64_t hold, held_until;
 };
+/* The job that is kept on the clustermasters' machines, because a recovery needs both logs. */
+#define CLU_BLOCKMASTER_JOB "blockmaster"
+
 struct clu_machine {
     RB_ENTRY(clu_machine) entry;
     char *name, *address, *zone, *rack, *agent;
@@ -83,6 +86,7 @@ struct clu_machine {
     int64_t until_us;   /* the end of its maintenance, by the wall clock; else 0 */
     int32_t view_index; /* scratch of clu__view_make */
     int64_t heard_at;   /* on the leader's clock (leases.c); 0: not since it began to lead */
+    bool has_master;    /* or gets the next one, as of clu__masters_mark; not part of the state */
     struct clu_clock clock;
     struct clu_probed probed;
     enum clu_fault degraded;      /* a copy of what the names say */

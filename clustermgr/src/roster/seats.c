@@ -19,35 +19,46 @@ bool clu_seat_is_spare(const struct clu_candidate *machines, size_t count, size_
     return 2 * others > voters;
 }
 
-/* The machine that should get the next seat: one in a rack without any, if there is such a rack. */
+/* The machine that should get the next seat, by rule 5. */
 static size_t heir(const struct clu_candidate *machines, size_t count)
 {
     size_t best = count;
+    int best_rank = -1;
 
     for (size_t i = 0; i < count; i++) {
         bool alone = true;
 
-        if (!machines[i].open || machines[i].seated)
+        /* The look at the racks takes long in a large cluster, so it is made only if it matters. */
+        if (!machines[i].open || machines[i].seated || 2 + machines[i].has_blockmaster <= best_rank)
             continue;
         for (size_t k = 0; k < count && alone; k++)
             alone = !stays(&machines[k]) || strcmp(machines[k].rack, machines[i].rack) != 0;
-        if (alone)
-            return i;
-        best = best < count ? best : i;
+        int rank = 2 * alone + machines[i].has_blockmaster;
+
+        if (rank > best_rank) {
+            best = i;
+            best_rank = rank;
+        }
     }
     return best;
 }
 
-/* The machine that should give its seat up. `count`: none. */
+/* The machine that should give its seat up. `count`: none. If there are too many seats, a silent
+ * clustermaster goes first, and then one without a blockmaster beside it. */
 static size_t leaver(const struct clu_candidate *machines, size_t count, bool too_many)
 {
     size_t best = count;
+    int best_rank = 0;
 
     for (size_t i = 0; i < count; i++) {
+        int rank = 2 * !machines[i].heard + !machines[i].has_blockmaster;
+
         if (machines[i].seated && machines[i].draining)
             return i;
-        if (machines[i].seated && too_many && (best == count || machines[best].heard))
+        if (machines[i].seated && too_many && rank >= best_rank) {
             best = i;
+            best_rank = rank;
+        }
     }
     return best;
 }

@@ -6,7 +6,9 @@
  *    they can fill. It never gives a seat up only because machines were lost.
  * 2. A machine that is drained keeps its seat until its successor votes.
  * 3. A seat is taken away only if the other voters that are heard are a majority of all voters.
- * 4. A machine that is only silent keeps its seat, because it may be rebooting. */
+ * 4. A machine that is only silent keeps its seat, because it may be rebooting.
+ * 5. Seats go to different racks, and beyond that to the machines that have a blockmaster. A
+ *    recovery needs both masters, so it can then start from any one of those machines. */
 #ifndef CLU_SEATS_H
 #define CLU_SEATS_H
 
@@ -19,6 +21,7 @@ struct clu_candidate {
     bool draining;
     bool seated;
     bool votes, heard; /* its clustermaster, as the group's leader knows it */
+    bool has_blockmaster;
 };
 
 struct clu_seat_step {

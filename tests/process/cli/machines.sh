@@ -12,7 +12,7 @@ load() {
     "$strata" put "Written/w$1-$i" "{\"n\": $i}" >/dev/null 2>&1 && echo "w$1-$i" >>"$dir/acked"
   done
 }
-# three_masters: of each kind, all voting; and none on the machines that are named.
+# three_masters: of each kind, all voting, and on the same machines; and none on the machines that are named.
 three_masters() {
   local text machine
   for ((tries = 0; tries < 100; tries++)); do # a new member votes when it has caught up
@@ -20,6 +20,7 @@ three_masters() {
     sleep 0.2
   done
   [ "$tries" -lt 100 ] || fail "not three masters of each kind: $text"
+  [ "$(grep -owE 'm[0-9]' <<<"$text" | sort -u | wc -l)" = 3 ] || fail "the masters are apart: $text"
   for machine; do ! grep -qw "$machine" <<<"$text" || fail "$machine has masters: $text"; done
 }
 
@@ -83,7 +84,7 @@ step "kill m3, forget it"
 "$strata" machine stop m3 -9 || fail "stop m3"
 shows 'm3 is forgotten' machine forget m3 --yes
 step "new machines take their names"
-"$strata" up --machines 4 || fail "up --machines 4, again"
+"$strata" up --machines 5 || fail "up --machines 5"
 three_masters
 # A write may have been on m1 and m3 alone, so m1 must stay until the cluster can do without it.
 soon '1 of the disks without loss of data, 1 of the machines' status

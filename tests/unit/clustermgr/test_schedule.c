@@ -127,6 +127,25 @@ Test(schedule, a_degraded_machine_gets_only_the_tasks_whose_data_it_has)
     cell_free(cell);
 }
 
+Test(schedule, a_blockmaster_goes_beside_a_clustermaster_that_has_room)
+{
+    for (uint64_t cpu = 5; cpu <= 10; cpu += 5) {
+        struct cell *cell = cell_new();
+
+        machine_add(cell, "a", 1000)->has_master = true;
+        machine_add(cell, "b", 1000);
+        machine_add(cell, "a", cpu)->has_master = true;
+        struct clu_view_job *job = job_add(cell, 10, 2);
+
+        job->distinct_machines = job->beside_masters = true;
+        schedule(cell);
+        apply(cell);
+        cr_assert_eq(on_machine(cell, 0, -1), 1u);
+        cr_assert_eq(on_machine(cell, cpu == 10 ? 2 : 1, -1), 1u);
+        cell_free(cell);
+    }
+}
+
 Test(schedule, spreads_over_machines)
 {
     /* Three tasks on three machines go one to each: so one machine's death takes one task. */

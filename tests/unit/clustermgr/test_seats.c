@@ -1,7 +1,8 @@
 /* The clustermasters of a fleet follow its machines, and no step costs the group its majority.
  *
  * A machine is a letter. Without a seat: o open, c cordoned or silent. With one: V votes, S votes
- * and is silent, L does not vote yet, D votes and is drained. */
+ * and is silent, L does not vote yet, D votes and is drained. The letters b and B are o and V on a
+ * machine that has a blockmaster. */
 #include <string.h>
 
 #include "roster/seats.h"
@@ -18,11 +19,12 @@ static struct clu_seat_step next(const char *cell, const char *racks, size_t wan
     for (size_t i = 0; cell[i]; i++) {
         rack[i][0] = racks ? racks[i] : '\0';
         machines[i] = (struct clu_candidate){ .rack = rack[i],
-                                              .open = strchr("oVL", cell[i]),
+                                              .open = strchr("obVBL", cell[i]),
                                               .draining = cell[i] == 'D',
-                                              .seated = strchr("VSLD", cell[i]),
-                                              .votes = strchr("VSD", cell[i]),
-                                              .heard = strchr("VD", cell[i]) };
+                                              .seated = strchr("VBSLD", cell[i]),
+                                              .votes = strchr("VBSD", cell[i]),
+                                              .heard = strchr("VBD", cell[i]),
+                                              .has_blockmaster = strchr("bB", cell[i]) };
     }
     return clu_seats_next(machines, strlen(cell), wanted);
 }
@@ -36,14 +38,23 @@ Test(seats, cases)
         const char *racks;
     } cases[] = {
         { "Vo", 3, { CLU_SETTLED } }, /* two would survive no more than one */
-        { "Voc", 3, { CLU_SETTLED } },     { "Voo", 3, { CLU_SEAT, 1 } },
-        { "VLL", 3, { CLU_STUCK, 2 } },    { "VVSo", 3, { CLU_SETTLED } }, /* it may be rebooting */
-        { "VV", 3, { CLU_SETTLED } }, /* the third was forgotten */
-        { "VVco", 3, { CLU_SEAT, 3 } },    { "VVoo", 3, { CLU_SEAT, 3 }, "abac" },
-        { "DVVo", 3, { CLU_SEAT, 3 } },    { "DVVL", 3, { CLU_STUCK, 3 } },
-        { "DVVV", 3, { CLU_UNSEAT, 0 } },  { "DVVS", 3, { CLU_STUCK, 0 } },
-        { "VVVo", 5, { CLU_SETTLED } },    { "VVVoo", 5, { CLU_SEAT, 3 } },
+        { "Voc", 3, { CLU_SETTLED } },
+        { "Voo", 3, { CLU_SEAT, 1 } },
+        { "VLL", 3, { CLU_STUCK, 2 } },
+        { "VVSo", 3, { CLU_SETTLED } }, /* it may be rebooting */
+        { "VV", 3, { CLU_SETTLED } },   /* the third was forgotten */
+        { "VVco", 3, { CLU_SEAT, 3 } },
+        { "VVoo", 3, { CLU_SEAT, 3 }, "abac" },
+        { "DVVo", 3, { CLU_SEAT, 3 } },
+        { "DVVL", 3, { CLU_STUCK, 3 } },
+        { "DVVV", 3, { CLU_UNSEAT, 0 } },
+        { "DVVS", 3, { CLU_STUCK, 0 } },
+        { "VVVo", 5, { CLU_SETTLED } },
+        { "VVVoo", 5, { CLU_SEAT, 3 } },
         { "VSVVV", 3, { CLU_UNSEAT, 1 } },
+        { "BBob", 3, { CLU_SEAT, 3 } },
+        { "BBbo", 3, { CLU_SEAT, 3 }, "abac" }, /* a rack of its own counts for more */
+        { "BVBVB", 3, { CLU_UNSEAT, 3 } },
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
