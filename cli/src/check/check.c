@@ -20,6 +20,7 @@
 #include "txlayer/listing.h"
 
 enum { SHARD_S = 15, CALL_S = 60 };
+enum { QUIET_S = 3, REMINDER_S = 10 }; /* without progress, until it says so, and says so again */
 
 struct checking {
     struct cli *cli;
@@ -34,7 +35,36 @@ struct checking {
     size_t database_count;
     struct cli_bad_range *ranges;
     size_t range_count;
+    const char *awaited; /* whose answer the current step needs, and for what */
+    uint64_t steps;      /* that have begun */
 };
+
+/* ---- waiting ---- */
+
+static void step_begin(struct checking *c, const char *awaited)
+{
+    c->awaited = awaited;
+    c->steps++;
+}
+
+/* The clients retry a silent server for up to minutes, and the progress line only follows rows. */
+static void waiting_fiber(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct checking *c = arg;
+    struct ch_env *env = c->cli->env;
+    uint64_t progress = 0;
+
+    for (int seconds = 0; ch_sleep_until(env, ch_in(env, CH_S)) == CH_TIMEOUT;) {
+        seconds = progress == c->steps + c->run.done ? seconds + 1 : 0;
+        progress = c->steps + c->run.done;
+        if (seconds % REMINDER_S == QUIET_S)
+            fprintf(stderr, "checking: for %d s it has waited for %s; strata status may say why\n",
+                    seconds, c->awaited);
+    }
+}
+
+/* ---- which databases ---- */
 
 static bool is_wanted(const struct checking *c, const char *database)
 {
@@ -57,6 +87,17 @@ static void database_add(struct checking *c, struct base_bytes name)
 }
 
 /* ---- tables ---- */
+
+static void on_table(void *self, struct base_bytes table)
+{
+    struct checking *c = self;
+    struct base_arena *arena = &c->cli->arena;
+
+    step_begin(
+        c, base_bytes_eq_str(table, CLI_DATA_TABLE)
+               ? "a tabletserver to read Datastore's data table"
+               : base_arena_printf(arena, "a tabletserver to read %s", cli_one_line(arena, table)));
+}
 
 static void on_table_row(void *self, struct base_bytes table, struct base_bytes key)
 {
@@ -100,11 +141,14 @@ static CH_WAITS struct base_status read_tables(struct checking *c)
                                .except = CLI_DATA_TABLE,
                                .row = on_table_row,
                                .unreadable = on_unreadable,
-                               .self = c };
+                               .self = c,
+                               .table = on_table };
     uint64_t own = 0;
 
+    step_begin(c, "a tabletserver to list the tables");
     if (!c->options->database)
         BASE_TRY(tab_check_tables(&check, &c->findings.tables));
+    on_table(c, base_bytes_str(CLI_DATA_TABLE));
     check.prefix = CLI_DATA_TABLE;
     check.except = NULL;
     check.start = c->wanted;
@@ -147,6 +191,7 @@ static CH_WAITS struct base_status report_ranges(struct checking *c)
 
     for (size_t i = 0; i < c->range_count; i++)
         cli_found_range(&c->findings, &c->ranges[i], c->databases, c->database_count);
+    step_begin(c, "the clustermasters to list the damaged ranges");
     BASE_TRY(damage_list(c->cli, &list, &count));
     for (size_t i = 0; i < count; i++) {
         struct cli_bad_range range = range_of(c->cli, &list[i]);
@@ -178,6 +223,8 @@ static CH_WAITS struct base_status check_database(struct checking *c, const char
     struct qry_check check = { &c->run, database, c->options->repair, on_finding, c };
     struct qry_check_totals totals;
 
+    step_begin(c, base_arena_printf(&c->cli->arena, "the txservers to read %s",
+                                    cli_database_text(&c->cli->arena, database)));
     c->findings.database = database;
     qry_run_add(&c->run, database);
     struct base_status status = qry_check_database(&check, &totals);
@@ -225,6 +272,7 @@ static CH_WAITS void check_all(struct checking *c)
     struct txn_listing listing = { 0 };
 
     note_failure(c, NULL, read_tables(c));
+    step_begin(c, "the leader of each shard to list its databases");
     struct base_status status =
         txn_databases_available(c->run.cluster.txn, SHARD_S * CH_S, &c->cli->arena, &listing);
     size_t silent = 0;
@@ -275,13 +323,20 @@ int cli_check(struct cli *cli, const struct cli_check_options *options)
                               cli_origin(cli, options->args, NULL, ""),
                               .tell = on_progress,
                               .self = &c };
+    struct ch_gate gate;
+
+    ch_gate_init(&gate, cli->env, "check");
+    step_begin(&c, "the txservers to record the operation");
+    base_status_drop(ch_gate_spawn(&gate, "waiting", waiting_fiber, &c));
     qry_run_begin(&c.run);
     check_all(&c);
+    step_begin(&c, "the txservers to record the operation");
     if (options->project && !c.database_count)
         cli_missing_note(cli, options->project, options->database);
     base_status_drop(qry_run_end(&c.run, c.findings.left
                                              ? base_status_make(BASE_DATA_LOSS, "problems remain")
                                              : BASE_STATUS_OK));
+    ch_gate_stop(&gate);
     txn_client_free(c.run.cluster.txn);
     return cli_findings_end(&c.findings);
 }

@@ -10,7 +10,7 @@
 enum { LINES_A_DATABASE = 20, KEY_SHOWN_MAX = 8 << 10, GENERATION_BYTES = 9 };
 
 /* "p/" becomes "projects/p/databases/(default)". */
-static const char *database_text(struct base_arena *arena, const char *database)
+const char *cli_database_text(struct base_arena *arena, const char *database)
 {
     const char *slash = strchr(database, '/');
 
@@ -65,15 +65,15 @@ static const char *bound_text(struct base_arena *arena, struct base_bytes row)
     if (row.len < skip && row.data[row.len - 1] == 1)
         return base_arena_printf(
             arena, "the end of %s",
-            database_text(arena, base_bytes_cstr(arena, base_bytes(row.data, row.len - 1))));
+            cli_database_text(arena, base_bytes_cstr(arena, base_bytes(row.data, row.len - 1))));
     if (row.data[0] == 1) /* the txlayer's notes come before all databases */
         return "the first";
     if (row.len <= skip)
-        return database_text(arena, database);
+        return cli_database_text(arena, database);
     return base_arena_printf(
         arena, "%s in %s",
         qry_row_describe(arena, NULL, base_bytes(row.data + skip, row.len - skip)),
-        database_text(arena, database));
+        cli_database_text(arena, database));
 }
 
 static bool overlaps(const struct cli_bad_range *range, const char *database,
@@ -105,7 +105,7 @@ void cli_found_range(struct cli_findings *all, const struct cli_bad_range *range
         for (size_t i = 0; i < count; i++) {
             if (!strchr(databases[i], '/') || !overlaps(range, databases[i], &arena))
                 continue;
-            const char *name = database_text(&arena, databases[i]);
+            const char *name = cli_database_text(&arena, databases[i]);
 
             base_buf_printf(&text, "%s%s", json_array_size(names) ? ", " : ". This affects ", name);
             json_array_append_new(names, json_text(&arena, name));
@@ -133,7 +133,7 @@ static void print_of_database(struct cli_findings *all, const char *database, co
                               json_t *details, const char *text)
 {
     struct base_arena arena = { 0 };
-    const char *name = database_text(&arena, database);
+    const char *name = cli_database_text(&arena, database);
 
     details = details ? details : json_object();
     json_object_set_new(details, "database", json_text(&arena, name));

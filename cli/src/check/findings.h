@@ -23,6 +23,8 @@ struct cli_bad_range {
 };
 #define CLI_DATA_TABLE TAB_OWN_INSTANCE "/tables/txdata"
 
+/* The API's name of a database that the txlayer calls "PROJECT/DATABASE". */
+const char *cli_database_text(struct base_arena *arena, const char *database);
 /* `databases`: all that are known, for a range of CLI_DATA_TABLE. */
 void cli_found_range(struct cli_findings *all, const struct cli_bad_range *range,
                      const char *const *databases, size_t count);

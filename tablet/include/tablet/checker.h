@@ -22,6 +22,7 @@ struct tab_check {
                        struct base_bytes end, const char *reason);
     void *self;
     bool exact; /* `prefix` is the whole name of one table */
+    void (*table)(void *self, struct base_bytes table); /* before its first read; may be NULL */
 };
 /* Adds the number of tables that it read to *tables. It fails if they cannot be listed. */
 struct base_status tab_check_tables(const struct tab_check *check,

@@ -290,6 +290,8 @@ static CH_WAITS struct base_status check_tables(struct walk *w, struct base_aren
             (w->check->except && base_bytes_eq_str(ch_bytes_of(w->table->name), w->check->except)))
             continue;
         w->of_view = tab_table_role(ch_bytes_of(w->table->name)) != TAB_PLAIN_TABLE;
+        if (w->check->table)
+            w->check->table(w->check->self, ch_bytes_of(w->table->name));
         base_buf_set(&w->start, w->check->start);
         for (bool more = true; more;) {
             struct base_arena tablet = { 0 };
