@@ -26,6 +26,7 @@ struct ch_dial {
     uint32_t attempts;   /* lowered by those that this host could not make */
     uint32_t failed;     /* result: attempts without a connection */
     uint32_t refused;    /* result: those among them that were refused */
+    bool like_a_call;    /* a process on this host is probed at its Unix socket, if it has one */
 };
 /* Makes all attempts at once, and waits at most `timeout` for them. */
 void ch_dial(struct ch_env *env, struct ch_dial *dials, size_t count, ch_time timeout) CH_WAITS;

@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "chassis/net.h"
+#include "doors.h"
 #include "env_real.h"
 
 struct request {
@@ -45,6 +47,26 @@ static int attempt_begin(struct ch_dial *dial, const union ch_net_address *to)
     outcome_count(dial, errno);
     close(fd);
     return -1;
+}
+
+/* Makes one attempt, which never waits. False: the address has no Unix socket. */
+static bool socket_dial(const char *address, struct ch_dial *result)
+{
+    struct sockaddr_un name = { .sun_family = AF_UNIX };
+
+    if (!ch__door_socket(address, name.sun_path))
+        return false;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd < 0)
+        return true;
+    /* EAGAIN: the process has not taken its earlier connections, so it is there. */
+    if (connect(fd, (struct sockaddr *)&name, sizeof(name)) == 0 || errno == EAGAIN)
+        outcome_count(result, 0);
+    else if (errno == ECONNREFUSED || errno == ENOENT)
+        outcome_count(result, ECONNREFUSED);
+    close(fd);
+    return true;
 }
 
 static ch_time monotonic(void)
@@ -87,6 +109,8 @@ static void do_dial(void *arg)
     for (size_t i = 0; i < request->count; i++) {
         struct ch_net_addresses to;
 
+        if (request->dials[i].like_a_call && socket_dial(request->dials[i].address, results[i]))
+            continue;
         base_status_drop(ch_net_resolve(request->dials[i].address, &to));
         for (size_t n = 0; n < to.count * request->dials[i].attempts; n++) {
             struct ch_dial *result = &results[i][n % to.count];
@@ -108,6 +132,7 @@ static void do_dial(void *arg)
             if (rank(&results[i][k]) > rank(&best))
                 best = results[i][k];
         best.address = request->dials[i].address;
+        best.like_a_call = request->dials[i].like_a_call;
         request->dials[i] = best;
     }
     free(attempts);

@@ -13,7 +13,7 @@ struct base_status cli_hosts_copy_log(struct cli *cli, const char *machine, cons
 /* Deletes all such copies. */
 void cli_hosts_drop_copies(struct cli *cli);
 /* Stops the tasks and the clustermaster of each survivor that is another host. Those hosts then
- * wait for the clustermaster of survivors[0], which must have stopped before. It can be repeated. */
+ * wait for the clustermaster of survivors[0], which must have stopped. It can be repeated. */
 struct base_status cli_hosts_stop(struct cli *cli, const char *const *survivors,
                                   size_t count) CH_WAITS BASE_MUST_CHECK;
 

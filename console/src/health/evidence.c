@@ -272,6 +272,8 @@ static void troubles_ask(void *arg)
 
     q->seen.troubles = all_ask(q, NULL, PROCESS_METHOD(LIST_TROUBLES));
     groups_ask(q);
+    q->seen.silences =
+        console__silences_find(q->cell, &q->seen.census, (void **)q->seen.troubles, q->arena);
 }
 
 static void versions_ask(void *arg)
@@ -438,7 +440,8 @@ struct base_status console_get_status(struct console_cell *cell,
     struct base_status status = console_census_take(cell, arena, &q.seen.census);
 
     if (base_failed(status))
-        q.seen.unreachable = base_arena_strdup(arena, base_status_text(&status));
+        q.seen.unreachable = base_arena_printf(arena, "%s%s", base_status_text(&status),
+                                               console__silent_masters(cell, arena));
     else
         inquire(&q);
     base_status_free(&status);

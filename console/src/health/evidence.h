@@ -9,6 +9,7 @@
 #include "console/health.h"
 #include "console/operations.h"
 #include "console/zones.h"
+#include "silence.h"
 #include "strata/chassis/v1/process.strata.h"
 #include "strata/queryapi/v1/indexes.strata.h"
 #include "tablet/damage.h"
@@ -69,6 +70,7 @@ struct console__evidence {
     struct console_census census;
     /* For each process of the census. One without `troubles` is silent. */
     PROCESS_PB(ListTroublesReply) * *troubles;
+    const enum console__silence *silences;
     PROCESS_PB(GetVersionReply) * *versions;
     Strata__Queryapi__V1__ListBuildsReply **builds;
     const console_blocks *blocks;

@@ -46,6 +46,43 @@ static bool is_silent(const struct console__evidence *seen, const char *machine)
     return true;
 }
 
+static enum console__silence silence_at(const struct console__evidence *seen, size_t process)
+{
+    return seen->silences ? seen->silences[process] : SILENCE_UNEXPLAINED;
+}
+
+/* The explanation that holds for all processes of this machine, or for the one of this name. */
+static enum console__silence silence_of(const struct console__evidence *seen, const char *machine,
+                                        const char *name)
+{
+    enum console__silence silence = SILENCE_UNEXPLAINED;
+
+    for (size_t i = 0, count = 0; i < seen->census.count; i++) {
+        const struct console_process *process = &seen->census.processes[i];
+
+        if (machine ? !same(process->machine, machine) : !same(process->name, name))
+            continue;
+        if (count++ > 0 && silence != silence_at(seen, i))
+            return SILENCE_UNEXPLAINED;
+        silence = silence_at(seen, i);
+    }
+    return silence;
+}
+
+static const char *silence_cause(struct verdict *v, enum console__silence silence)
+{
+    return TEXT(v, "it %s", console__silence_cause(silence));
+}
+
+static void silent_machine_say(struct verdict *v, const char *name, const char *page)
+{
+    enum console__silence silence = silence_of(v->seen, name, NULL);
+
+    SAY(v, "machine_silent", WARNING, name,
+        TEXT(v, "machine %s %s", name, console__silence_text(silence)), silence_cause(v, silence),
+        "strata machine list", page);
+}
+
 static void machine_judge(struct verdict *v, const machine_proto *machine)
 {
     const char *name = STR(v, machine->name), *page = TEXT(v, "machines/%s", name);
@@ -62,9 +99,7 @@ static void machine_judge(struct verdict *v, const machine_proto *machine)
         SAY(v, "machine_down", planned ? NOTE : WARNING, name, TEXT(v, "machine %s is down", name),
             cause, "strata machine list", page);
     else if (is_silent(v->seen, name))
-        SAY(v, "machine_silent", WARNING, name, TEXT(v, "machine %s does not answer", name),
-            "it has just failed, is overloaded, or is unreachable from this host",
-            "strata machine list", page);
+        silent_machine_say(v, name, page);
 }
 
 /* The message of this name about the machine, or the one that stands in its place. */
@@ -83,8 +118,10 @@ static void task_judge(struct verdict *v, const task_proto *task)
     const char *name = TEXT(v, "%s/%" PRIu32, STR(v, task->job), task->index);
     bool placed =
         task->state != TASK(PENDING) && task->state != TASK(LOST) && task->state != TASK(AWAY);
+    enum console__silence silence = silence_of(v->seen, NULL, name);
     const char *cause = !placed ? (task->reason.len ? STR(v, task->reason) : "it has no machine")
-                        : task->state == TASK(RUNNING) ? "it does not pass its health check"
+                        : silence != SILENCE_UNEXPLAINED ? silence_cause(v, silence)
+                        : task->state == TASK(RUNNING)   ? "it does not pass its health check"
                         : task->last_exit.len ? TEXT(v, "last exit: %s (%" PRIu32 " restart%s)",
                                                      STR(v, task->last_exit), task->restarts,
                                                      task->restarts == 1 ? "" : "s")
@@ -116,12 +153,13 @@ static void jobs_judge(struct verdict *v)
                 "it was killed, or has not been submitted yet", "strata job list", "machines");
 }
 
-static void silence_judge(struct verdict *v, const struct console_process *process)
+static void silence_judge(struct verdict *v, const struct console_process *process,
+                          enum console__silence silence)
 {
     if (!console__said(v, "task_down", process->name))
         SAY(v, "process_silent", WARNING, process->name,
-            TEXT(v, "%s does not answer", process->name),
-            "it has just exited, hangs, or is overloaded", TEXT(v, "strata logs %s", process->name),
+            TEXT(v, "%s %s", process->name, console__silence_text(silence)),
+            silence_cause(v, silence), TEXT(v, "strata logs %s", process->name),
             console__page_of(v, process->name),
             .under = about_machine(v, "machine_silent", process->machine));
 }
@@ -143,6 +181,55 @@ static void group_judge(struct verdict *v, const struct console__group *group)
                 : "its members are electing one, or cannot reach each other",
             strstr(group->name, "shard") ? "strata shards" : "strata masters", "machines",
             .under = console__outage(v));
+}
+
+static bool has_clustermaster(struct verdict *v, const machine_proto *machine)
+{
+    const Strata__Clustermgr__V1__ListMachinesReply *all = v->seen->census.machines;
+    struct base_bytes host = base_bytes_str(TEXT(v, "%s:", STR(v, machine->address)));
+
+    for (size_t i = 0; i < all->n_masters; i++)
+        if (base_bytes_starts_with(ch_bytes_of(all->masters[i]), host))
+            return true;
+    return false;
+}
+
+/* `strata recover cluster` refuses one of several zones. It also refuses a cluster whose state is
+ * in etcd, and the clustermasters of such a cluster are no Raft group. */
+static bool can_be_recovered(const struct console__evidence *seen)
+{
+    for (size_t i = 0; i < seen->group_count; i++)
+        if (same(seen->groups[i].name, "clustermaster"))
+            return seen->zones.count <= 1 && has_job(seen, "blockmaster");
+    return false;
+}
+
+/* A recovery needs the logs of both masters. This is only a note, because the cluster survives the
+ * loss of a machine as well as before, and every drain parts the masters for a while. */
+static void masters_judge(struct verdict *v)
+{
+    const struct console_census *census = &v->seen->census;
+    const task_proto **blockmasters = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < census->tasks->n_tasks; i++)
+        if (is(census->tasks->tasks[i]->job, "blockmaster")) {
+            BASE_GROW(v->arena, blockmasters, count);
+            blockmasters[count++] = census->tasks->tasks[i];
+        }
+    for (size_t i = 0; i < census->machines->n_machines; i++) {
+        const char *name = STR(v, census->machines->machines[i]->name);
+        bool cluster = has_clustermaster(v, census->machines->machines[i]), block = false;
+
+        for (size_t k = 0; k < count; k++)
+            block |= is(blockmasters[k]->machine, name);
+        if (cluster != block)
+            SAY(v, "masters_apart", NOTE, name,
+                TEXT(v, "the cluster could not be recovered from machine %s alone", name),
+                cluster ? "it has a clustermaster but no blockmaster, and a recovery needs both"
+                        : "it has a blockmaster but no clustermaster, and a recovery needs both",
+                "strata masters", TEXT(v, "machines/%s", name));
+    }
 }
 
 static void zone_judge(struct verdict *v, const struct console_zone *zone)
@@ -250,9 +337,11 @@ void console__judge_parts(struct verdict *v)
             "a third machine has not joined yet", "strata machine list", "machines");
     for (size_t i = 0; i < seen->census.count; i++)
         if (!seen->troubles[i])
-            silence_judge(v, &seen->census.processes[i]);
+            silence_judge(v, &seen->census.processes[i], silence_at(seen, i));
     for (size_t i = 0; i < seen->group_count; i++)
         group_judge(v, &seen->groups[i]);
+    if (can_be_recovered(seen))
+        masters_judge(v);
     for (size_t i = 0; i < seen->zones.count; i++)
         zone_judge(v, &seen->zones.at[i]);
     if (seen->blocks) {

@@ -14,6 +14,19 @@ shows 'nothing is wrong' check
 shows '"databases": 2,' check --json
 shows '{"findings": [], ' check --json
 
+# A paused process is slow, not dead, and a check that needs it says so until it goes on.
+shows '' kill txserver/0 -STOP
+"$strata" check >"$dir/waits" 2>&1 &
+status=$("$strata" status)
+grep -E 'txserver/0 (is slow to answer|is not ready): it runs and accepts connections' <<<"$status" || fail "status of a paused task: $status"
+until grep 'has waited for the leader of each shard' "$dir/waits"; do
+  kill -0 $! || { fail "a check did not say what it waits for: $(cat "$dir/waits")"; break; }
+  sleep 0.1
+done
+shows '' kill txserver/0 -CONT
+wait $!
+soon 'nothing is wrong' check
+
 "$lose_row" "$masters" p/ E || fail "no entity was lost"
 "$lose_row" "$masters" q/ P || fail "no index row was lost"
 refuses "projects/p/databases/(default): the kind's index row of entity City/A\u001b[2J\nrau matches no entity" check
@@ -49,4 +62,11 @@ shows City/Chur check accept --yes
 shows 'nothing is wrong' check
 soon 'is healthy' status
 shows made backup create "$dir/vault"
+
+# While its init is paused, nothing restarts the clustermaster.
+master=$(pgrep -f -- "--data-dir=$STRATA_DIR/machines/m1/master ")
+kill -STOP "$(awk '/^PPid:/ { print $2 }' "/proc/$master/status")" "$master"
+refuses "the clustermaster at $masters runs and accepts connections" status
+kill -KILL "$master"
+refuses "the clustermaster at $masters has stopped" status
 exit $failed

@@ -45,10 +45,9 @@ struct base_status put_cells_late(struct tab_client *client, const struct tab_pu
         if (!names_victim(from->row) || !from->value.data[0]) /* tombstones are not late */
             continue;
         MUST(count < CELLS_MAX, "the entity has too many rows");
-        late.cells[count++] =
-            (struct tab_put_cell){ .row = base_bytes_dup(arena, from->row),
-                                   .value = base_bytes_dup(arena, from->value),
-                                   .timestamp_us = from->timestamp_us };
+        late.cells[count++] = (struct tab_put_cell){ .row = base_bytes_dup(arena, from->row),
+                                                     .value = base_bytes_dup(arena, from->value),
+                                                     .timestamp_us = from->timestamp_us };
     }
     if (!count)
         return put_cells_now(client, put, deadline);
