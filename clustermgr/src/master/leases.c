@@ -8,8 +8,11 @@
  * eighth of the lease and 200 ms, because clocks run at different rates.
  * 2. A new leader, or one that was paused, does not know which keep-alives it missed. So it gives
  * every session a whole new lease and every machine its whole time.
- * 3. Once a session's end is being proposed, no keep-alive revives it. */
+ * 3. Once a session's end is being proposed, no keep-alive revives it.
+ * 4. A leader whose log has stalled, as etcd does during its own elections, could take no
+ * keep-alives or reports. So nothing ends until their senders have had time to try again. */
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "chassis/clock.h"
 #include "chassis/event.h"
@@ -17,7 +20,7 @@
 #include "chassis/tick.h"
 #include "master.h"
 
-enum { TICK_MS = 250, PAUSED_MS = 1000, RETRY_MS = 20 };
+enum { TICK_MS = 250, PAUSED_MS = 1000, RETRY_MS = 20, TRY_AGAIN_MS = 1500 };
 
 static ch_time lease_end(struct clu_master *master, const struct clu_session *session)
 {
@@ -58,6 +61,28 @@ static void grant_all(struct clu_master *master, bool anew)
     }
     RB_FOREACH(machine, clu_machines, &master->state->machines)
     machine->heard_at = ch_now(master->env);
+}
+
+/* Invariant 4. This gives less than grant_all, because a log also stalls when a machine dies, and
+ * that machine's sessions should end on time. */
+static CH_WAITS void log_await(struct clu_master *master)
+{
+    ch_time began = ch_now(master->env);
+    struct clu_session *session;
+    struct clu_machine *machine;
+
+    base_status_drop(clu__confirm(master, NULL));
+    ch_time now = ch_now(master->env), again = TRY_AGAIN_MS * CH_MS;
+    ch_time silence_max = MAX(master->config->machine_dead_after - again, 0) * clu__slack(master);
+
+    if (now - began <= PAUSED_MS * CH_MS)
+        return;
+    RB_FOREACH(session, clu_sessions, &master->state->sessions)
+    if (session->lease_until) /* else due_end gives it a whole lease */
+        session->lease_until = MAX(session->lease_until, now + again);
+    RB_FOREACH(machine, clu_machines, &master->state->machines)
+    if (machine->heard_at)
+        machine->heard_at = MAX(machine->heard_at, now - silence_max);
 }
 
 /* False, with a line in the log: it failed, and a later round tries again. */
@@ -192,5 +217,7 @@ void clu__leases_fiber(void *arg)
                     (int64_t)((woken - next) / CH_MS));
             grant_all(master, false);
         }
+        if (master->term == term)
+            log_await(master);
     }
 }
