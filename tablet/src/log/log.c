@@ -31,6 +31,7 @@ enum {
     OPEN_TIMEOUT_S = 5,
     RETRY_MS = 50,
     RETRY_MAX_MS = 6400,
+    CLOSING_LOOK_MS = 100, /* while it waits for the lock */
     PATH_MAX_BYTES = 512
 };
 #define TROUBLE "commit log"
@@ -84,6 +85,19 @@ static void wake_all(struct tab_log *log)
 {
     ch_cond_broadcast(&log->changed);
     ch_cond_broadcast(&log->work);
+}
+
+/* Waits while the lock is in doubt. Fails if it is lost, or if the log is closed meanwhile. */
+static CH_WAITS struct base_status await_lock(struct tab_log *log)
+{
+    enum ch_outcome outcome;
+    if (log->repairing && ch_lock_state(log->options.lock) == CH_LOCK_IN_DOUBT)
+        ch_sim_probe(log->env, "tablet log repair in doubt");
+    do
+        outcome = ch_lock_wait_held(log->options.lock, ch_in(log->env, CLOSING_LOOK_MS * CH_MS));
+    while (outcome == CH_TIMEOUT && !log->closing);
+    return outcome == CH_OK ? BASE_STATUS_OK
+                            : base_status_make(BASE_UNAVAILABLE, "the server lost its lock");
 }
 
 /* ---- segments ---- */
@@ -155,7 +169,7 @@ static void make_ahead(struct tab_log *log)
 {
     if (log->ahead || log->making_ahead || log->repairing || log->ended ||
         log->segment->plain_bytes < log->options.segment_bytes / 2 ||
-        ch_now(log->env) < log->ahead_after)
+        ch_now(log->env) < log->ahead_after || !ch_lock_held(log->options.lock))
         return;
     log->making_ahead = true;
     if (base_status_drop(ch_gate_spawn(&log->gate, "log segment", make_ahead_fiber, log)) !=
@@ -321,19 +335,22 @@ static CH_WAITS struct base_status write_again(struct tab_log *log, ch_time time
 {
     while (log->making_ahead)
         ch_cond_wait_always(&log->changed);
-    struct base_status status = BASE_STATUS_OK;
+    BASE_TRY(await_lock(log));
     if (!log->ahead)
-        status = segment_open(log, log->segment->number + 1, ch_in(log->env, timeout), &log->ahead);
-    if (base_failed(status))
-        return status;
+        BASE_TRY(
+            segment_open(log, log->segment->number + 1, ch_in(log->env, timeout), &log->ahead));
     take_ahead(log);
     /* No batch joins the list meanwhile. One may leave it, if its first copy succeeds after all. */
-    for (struct batch *batch; !base_failed(status) && (batch = first_unfinished(log));) {
+    for (;;) {
+        BASE_TRY(await_lock(log));
+        struct batch *batch = first_unfinished(log);
+        if (!batch)
+            return BASE_STATUS_OK;
         batch->refs++;
-        status = append(log, batch, timeout);
+        struct base_status status = append(log, batch, timeout);
         batch_unref(batch);
+        BASE_TRY(status);
     }
-    return status;
 }
 
 /* Runs in one appender. The others take no new batch meanwhile. */
@@ -342,8 +359,8 @@ static CH_WAITS void repair(struct tab_log *log, struct base_status why)
     ch_time timeout = APPEND_TIMEOUT_S * CH_S;
     log->repairing = true;
     for (unsigned retries = 0; base_failed(why); retries++) {
-        if (why.code == BASE_FAILED_PRECONDITION || !log->options.alive(log->options.self) ||
-            log->closing || ch_cancelled()) {
+        if (why.code == BASE_FAILED_PRECONDITION ||
+            ch_lock_state(log->options.lock) == CH_LOCK_LOST || log->closing || ch_cancelled()) {
             end_log(log, base_status_wrap(why, "commit log ended"));
             return;
         }
@@ -392,12 +409,27 @@ static bool has_work(const struct tab_log *log)
            (!log->flying || log->queued_bytes >= log->pipeline_bytes);
 }
 
+/* Another appender may begin a repair during the wait. That one ends the log then. */
+static CH_WAITS void await_lock_or_end(struct tab_log *log)
+{
+    ch_sim_probe(log->env, "tablet log append in doubt");
+    struct base_status status = await_lock(log);
+    if (base_failed(status) && !log->ended && !log->repairing)
+        end_log(log, base_status_wrap(status, "commit log ended"));
+    else
+        base_status_free(&status);
+}
+
 static void appender(void *arg)
 {
     CH_FIBER_ENTRY();
     ch_work_for_writers();
     struct tab_log *log = arg;
     while (!log->ended) {
+        if (has_work(log) && !ch_lock_held(log->options.lock)) {
+            await_lock_or_end(log);
+            continue;
+        }
         if (has_work(log)) {
             append_next(log);
             end_full_segment(log);

@@ -3,16 +3,21 @@
  * Invariants:
  * 1. The log applies operations, and tells their waiters, in the order in which they were queued.
  *    It applies one when its batch and all earlier ones are durable.
- * 2. The log never gives up a queued operation while the server holds its lock. It repeats a failed
- *    append with the same numbers. So an outcome is unknown only when a server died.
+ * 2. The log never gives up a queued operation before the server has lost its lock. It repeats a
+ *    failed append with the same numbers. So an outcome is unknown only when a server died.
  * 3. The log is a series of segments, files named 1, 2, 3 ... A segment is created only after the
  *    one before it. To end a dead server's log, the master seals all segments under a greater fence
  *    and creates the next one itself. Then the server can neither append nor go on (master_dead.c).
- *    So this log may write to a new segment at once, whatever became of the last one. */
+ *    So this log may write to a new segment at once, whatever became of the last one.
+ * 4. An append begins only while the lock is held, and waits while it is in doubt. The master
+ *    deletes a dead server's log in the end, and nothing then keeps that server from creating a
+ *    segment that nobody will read. But a segment that exists while the lock is held is one that
+ *    the master seals and reads. So an append may be acknowledged after the lease has lapsed. */
 #ifndef TAB_LOG_H
 #define TAB_LOG_H
 
 #include "chassis/metrics.h"
+#include "chassis/naming.h"
 #include "log_format.h"
 
 /* A write on its way, on the heap. The log owns it from tab_log_queue until it calls `apply`, which
@@ -30,9 +35,9 @@ struct tab_log;
 struct tab_log_options {
     const char *directory; /* "/tablet/log/NAME@EPOCH" */
     uint64_t fence;
-    uint64_t segment_bytes;    /* before compression, because it bounds the work of a replay */
-    size_t pipeline;           /* appends in flight; 0: 3 */
-    bool (*alive)(void *self); /* false: the lock is lost, and the log ends */
+    uint64_t segment_bytes; /* before compression, because it bounds the work of a replay */
+    size_t pipeline;        /* appends in flight; 0: 3 */
+    struct ch_lock *lock;   /* the server's; borrowed. The log ends when it is lost */
     /* Called once, when the log has ended. `why` is given. Never called from inside
      * tab_log_queue. */
     void (*ended)(void *self, struct base_status why);
@@ -42,7 +47,7 @@ struct tab_log_options {
 struct base_status tab_log_open(struct ch_env *env, struct blk_client *blk,
                                 const struct tab_log_options *options, ch_time deadline,
                                 struct tab_log **log) CH_WAITS BASE_MUST_CHECK;
-/* Ends the log. Queued operations are finished first if the log is alive. `remove` deletes the
+/* Ends the log. Queued operations are finished first if the lock is held. `remove` deletes the
  * segments, which is right when everything is flushed. */
 void tab_log_close(struct tab_log *log, bool remove) CH_WAITS;
 /* Does not wait: callers bound the queue (room.h). UNAVAILABLE: the log has ended, and the

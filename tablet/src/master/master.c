@@ -4,7 +4,10 @@
  * value is its address, leads: it makes passes (master_pass.c) and answers admin requests. The
  * others answer UNAVAILABLE. A leader that loses its lock ends its process. A leader that was
  * paused and has lost its lock without noticing does no harm: it changes METADATA only by
- * compare-and-set, and a dead incarnation of a server stays dead. */
+ * compare-and-set, and a dead incarnation of a server stays dead.
+ *
+ * While its lock is in doubt, another master may lead. So a leader then stops all its work, and
+ * begins it anew if the lock is confirmed. */
 #include "master.h"
 
 #include <sys/param.h>
@@ -16,6 +19,7 @@
 #include "chassis/event.h"
 #include "chassis/log.h"
 #include "chassis/metrics.h"
+#include "chassis/rpc_lock.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "tablet/damage.h"
 
@@ -158,7 +162,7 @@ static struct base_status master_start(const struct ch_service_start *start, voi
     struct blk_client_options blk = { .naming = start->naming, .cell = master->cell };
     master->blk = blk_client_new(start->env, &blk);
     master->metadata = tab_metadata_new(start->env, start->naming, master->cell);
-    ch_gate_init(&master->gate, start->env, "tabletmaster");
+    ch_gate_init(&master->lock_gate, start->env, "tabletmaster's lock");
     tab_register_table_admin(master);
     tab_register_instance_admin(master);
     tab_register_backups(master);
@@ -217,6 +221,40 @@ static void watch_marks(void *arg)
     ch_name_watch_free(watch);
 }
 
+static struct base_status work_start(struct tab_master *master)
+{
+    master->has_redo = true;
+    master->completing_views = false;
+    master->doubt = 0;
+    tab_master_tables_changed(master, true); /* by the last leader, or by calls that were cut */
+    ch_gate_init(&master->gate, master->env, "tabletmaster");
+    BASE_TRY(ch_gate_spawn(&master->gate, "passes", tab_master_pass_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "servers", watch_servers, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "damage", watch_damage, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "backups", tab_backup_worker_fiber, master));
+    return ch_gate_spawn(&master->gate, "marks", watch_marks, master);
+}
+
+static CH_WAITS void work_stop(struct tab_master *master)
+{
+    ch_gate_stop(&master->gate);
+    for (struct tab_dead *dead = master->dead; dead; dead = dead->next)
+        ch_gate_cancel(&dead->gate); /* a later pass begins the log's recovery again */
+}
+
+/* Works whenever the lock is held. Returns when it is lost, or the fiber is cancelled. */
+static CH_WAITS struct base_status work_under_lock(struct tab_master *master)
+{
+    while (!ch_cancelled() && ch_lock_wait_held(master->lock, CH_NEVER) == CH_OK) {
+        struct base_status status = work_start(master);
+        if (!base_failed(status))
+            (void)!ch_lock_wait_lapsed(master->lock, CH_NEVER);
+        work_stop(master);
+        BASE_TRY(status);
+    }
+    return base_status_make(BASE_UNAVAILABLE, "tabletmaster lost its lock");
+}
+
 static void lead(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -225,8 +263,8 @@ static void lead(void *arg)
     snprintf(path, sizeof(path), "/%s/locks/tabletmaster", master->cell);
     while (!master->lock && !ch_cancelled()) {
         struct base_status status =
-            ch_lock_acquire(master->naming, path, base_bytes_str(master->address),
-                            ch_in(master->env, 30 * CH_S), &master->lock);
+            ch_lock_acquire_with_grace(master->naming, path, base_bytes_str(master->address),
+                                       ch_in(master->env, 30 * CH_S), &master->lock);
         if (base_failed(status)) {
             master->lock = NULL;
             if (status.code != BASE_DEADLINE_EXCEEDED)
@@ -234,25 +272,15 @@ static void lead(void *arg)
         }
         base_status_free(&status);
     }
-    if (!master->lock || !tab_salvage_look(master))
+    if (!master->lock)
+        return;
+    ch_server_require_lock(master->rpc, master->lock);
+    if (!tab_salvage_look(master))
         return;
     master->leading = true;
-    master->has_redo = true;
-    tab_master_tables_changed(master, true); /* by the last leader */
     ch_event(master->env, CH_LOG_INFO, "tabletmaster at %s leads, epoch %llu", master->address,
              (unsigned long long)ch_lock_epoch(master->lock));
-    struct base_status status =
-        ch_gate_spawn(&master->gate, "passes", tab_master_pass_fiber, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "servers", watch_servers, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "damage", watch_damage, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "backups", tab_backup_worker_fiber, master);
-    if (!base_failed(status))
-        status = ch_gate_spawn(&master->gate, "marks", watch_marks, master);
-    if (!base_failed(status) && ch_lock_wait_lost(master->lock, CH_NEVER) == CH_CLOSED)
-        status = base_status_make(BASE_UNAVAILABLE, "tabletmaster lost its lock");
+    struct base_status status = work_under_lock(master);
     master->leading = false;
     if (base_failed(status) && !master->stopping && !ch_cancelled())
         ch_service_fail(master->env, status);
@@ -270,7 +298,7 @@ static struct base_status master_serve(void *self)
     snprintf(prefix, sizeof(prefix), "/%s/locks/tabletserver", master->cell);
     master->servers = ch_name_watch(master->naming, prefix);
     ch_server_set_serving(master->rpc, true);
-    return ch_gate_spawn(&master->gate, "lead", lead, master);
+    return ch_gate_spawn(&master->lock_gate, "lead", lead, master);
 }
 
 static CH_WAITS void master_stop(void *self)
@@ -278,7 +306,7 @@ static CH_WAITS void master_stop(void *self)
     struct tab_master *master = self;
     master->stopping = true;
     master->leading = false;
-    ch_gate_stop(&master->gate);
+    ch_gate_stop(&master->lock_gate);
     tab_master_forget_dead(master);
     tab_salvage_free(master);
     tab_atlas_free(&master->atlas);

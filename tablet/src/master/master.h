@@ -54,7 +54,8 @@ struct tab_master {
     struct tab_metadata *metadata;
     struct ch_lock *lock;
     bool leading, stopping, dirty; /* dirty: a pass is wanted */
-    struct ch_gate gate;
+    struct ch_gate lock_gate;      /* the fiber that takes the lock and follows it */
+    struct ch_gate gate;     /* a leader's work, which is stopped while the lock is in doubt */
     struct ch_gate *passing; /* of the running pass, or NULL */
     struct ch_cond wake;
     ch_time failing_since; /* 0: the last pass succeeded */

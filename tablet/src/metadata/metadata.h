@@ -9,9 +9,10 @@
  * the expected version is gone for ever.
  *
  * A tabletserver has to know what became of a record that names it. So it repeats the write beyond
- * its deadline, as long as it holds its lock (tab_metadata_hold). A master does not: it must not
- * wait for METADATA, which may wait for the master. It changes things only by compare-and-set, and
- * its next pass reads the record again. */
+ * its deadline, until it has lost its lock (tab_metadata_hold). While that lock is in doubt, it
+ * sends no copy. A master repeats nothing beyond the deadline: it must not wait for METADATA, which
+ * may wait for the master. It changes things only by compare-and-set, and its next pass reads the
+ * record again. */
 #ifndef TAB_METADATA_H
 #define TAB_METADATA_H
 
@@ -26,7 +27,7 @@ struct tab_metadata *tab_metadata_new(struct ch_env *env, struct ch_naming *nami
                                       const char *cell);
 void tab_metadata_free(struct tab_metadata *metadata) CH_WAITS;
 /* From now on this is the client of a tabletserver, which writes under its lock (borrowed). */
-void tab_metadata_hold(struct tab_metadata *metadata, const struct ch_lock *lock);
+void tab_metadata_hold(struct tab_metadata *metadata, struct ch_lock *lock);
 /* The server stops at `ends`. Every write ends then, and an unknown outcome stays unknown. */
 void tab_metadata_end_by(struct tab_metadata *metadata, ch_time ends);
 void tab_metadata_stop(struct tab_metadata *metadata) CH_WAITS; /* ends a tabletserver's writes */

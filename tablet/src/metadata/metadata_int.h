@@ -20,7 +20,7 @@ struct tab_metadata {
     bool root_known;
     char root_address[TAB_ADDRESS_BYTES], root_server[TAB_SERVER_BYTES];
     uint64_t root_tablet;
-    const struct ch_lock *lock; /* the tabletserver's; NULL: this is a master's client */
+    struct ch_lock *lock; /* the tabletserver's; NULL: this is a master's client */
     ch_time ends;
     struct ch_gate writes;
     struct ch_counter *unanswered, *bytes_read;

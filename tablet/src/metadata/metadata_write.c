@@ -1,4 +1,7 @@
 /* metadata_write.c: the only place that changes METADATA's rows: see metadata.h. */
+#include <sys/param.h>
+
+#include "chassis/sim.h"
 #include "chassis/startup.h"
 #include "chassis/trouble.h"
 #include "metadata_int.h"
@@ -20,10 +23,24 @@ struct writing {
     struct ch_done done;
 };
 
-/* A tabletserver that is alive has to learn the outcome. */
+/* A tabletserver that may still serve has to learn the outcome. */
 static bool must_know(const struct tab_metadata *metadata)
 {
-    return metadata->lock && ch_lock_held(metadata->lock) && ch_now(metadata->env) < metadata->ends;
+    return metadata->lock && ch_lock_state(metadata->lock) != CH_LOCK_LOST &&
+           ch_now(metadata->env) < metadata->ends;
+}
+
+/* Waits while a tabletserver's lock is in doubt. Only a write that surely has not happened may end
+ * at its deadline. */
+static CH_WAITS bool may_send(const struct writing *writing)
+{
+    const struct tab_metadata *metadata = writing->metadata;
+    ch_time until = writing->unknown ? metadata->ends : MIN(writing->deadline, metadata->ends);
+    if (!metadata->lock)
+        return true;
+    if (writing->unknown && ch_lock_state(metadata->lock) == CH_LOCK_IN_DOUBT)
+        ch_sim_probe(metadata->env, "tablet METADATA outcome unknown in doubt");
+    return ch_lock_wait_held(metadata->lock, until) == CH_OK;
 }
 
 static void write_fiber(void *arg)
@@ -32,6 +49,11 @@ static void write_fiber(void *arg)
     struct writing *writing = arg;
     struct tab_metadata *metadata = writing->metadata;
     for (ch_time timeout = TAB__METADATA_TIMEOUT_S * CH_S;;) {
+        if (!may_send(writing)) {
+            writing->status =
+                base_status_make(BASE_UNAVAILABLE, "this server may have lost its lock");
+            break;
+        }
         ch_time until = ch_in(metadata->env, timeout), now;
         ch_time end = writing->unknown && must_know(metadata) ? metadata->ends : writing->deadline;
         struct base_status status = writing->once(writing, until < end ? until : end);
@@ -86,7 +108,7 @@ static CH_WAITS struct base_status write_until_known(struct writing *writing)
                             writing->unknown ? " (the outcome is unknown)" : "");
 }
 
-void tab_metadata_hold(struct tab_metadata *metadata, const struct ch_lock *lock)
+void tab_metadata_hold(struct tab_metadata *metadata, struct ch_lock *lock)
 {
     metadata->lock = lock;
 }

@@ -384,7 +384,8 @@ static CH_WAITS struct base_status scan_meta(struct tab_tablet *tablet,
         bytes += cells.value.len + kept.len;
     }
     BASE_TRY(tab_cursor_close(&cursor, BASE_STATUS_OK));
-    if (tablet->state != TAB_SERVING || !tab_store_alive(tablet->store))
+    if (!tab_store_alive(tablet->store, ch_context_deadline(CH_NEVER)) ||
+        tablet->state != TAB_SERVING)
         return base_status_make(BASE_OUT_OF_RANGE, "that part of METADATA moved while it was read");
     return BASE_STATUS_OK;
 }

@@ -141,7 +141,7 @@ static uint64_t settled_files(struct tab_server *server)
             tablet->settled_files = server->store.next_file;
         least = MIN(least, tablet->settled_files);
     }
-    return server->loading || server->retiring || !tab_store_alive(&server->store) ? 0 : least;
+    return server->loading || server->retiring || !tab_store_holds_lock(&server->store) ? 0 : least;
 }
 
 /* A tablet is listed twice at the end of its load. Then the entry that serves comes first. */

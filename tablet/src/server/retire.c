@@ -124,7 +124,7 @@ static CH_WAITS void wait_for_peers(struct retire *retire, enum tab_level level)
     for (;;) {
         enum need need = peers_need(retire, level);
         bool wait = need == NEEDED || (need == SOMEBODY_STAYS && ch_now(env) < together);
-        if (!wait || ch_now(env) >= latest || !tab_store_alive(&retire->server->store) ||
+        if (!wait || ch_now(env) >= latest || !tab_store_alive(&retire->server->store, latest) ||
             !rest(env))
             return;
     }
@@ -144,10 +144,16 @@ struct moves {
     bool failed; /* perhaps a taker retires too, so the round ends */
 };
 
-static bool may_move(struct tab_server *server)
+/* The agent may take back the time that it has granted, so a wait for the lock looks at it again. */
+static CH_WAITS bool may_move(struct tab_server *server)
 {
-    return ch_now(server->env) < ch_server_finish_by(server->rpc) &&
-           tab_store_alive(&server->store);
+    while (server->lock && ch_now(server->env) < ch_server_finish_by(server->rpc)) {
+        enum ch_outcome outcome =
+            ch_lock_wait_held(server->lock, ch_in(server->env, POLL_MS * CH_MS));
+        if (outcome != CH_TIMEOUT)
+            return outcome == CH_OK;
+    }
+    return false;
 }
 
 static CH_WAITS void takers_find(struct moves *moves)
@@ -303,7 +309,7 @@ void tab_server_retire(void *self)
     while (server->loading && ch_now(server->env) < retire.deadline && rest(server->env))
         ;
     for (int level = TAB_LEVEL_USERS; level >= TAB_LEVEL_ROOT; level--) {
-        if (!has_level(server, level) || !tab_store_alive(&server->store))
+        if (!has_level(server, level) || !tab_store_alive(&server->store, retire.deadline))
             continue;
         if (level < TAB_LEVEL_USERS)
             wait_for_peers(&retire, level);

@@ -5,6 +5,7 @@
  *   Opens the commit log under the lock's epoch, and starts upkeep. The master sees the lock and
  *   assigns tablets.
  * - Lock refused, on a degraded machine: only forwards requests, until it gets the lock.
+ * - Lock in doubt: keeps its tablets and its log, but neither serves nor writes.
  * - Lock lost: the process ends (Bigtable 5.2).
  * - Retire: unloads every tablet (retire.c).
  * - Stop: closes the log and releases the lock. */
@@ -17,6 +18,7 @@
 #include "server/api/billing.h"
 #include "base/search.h"
 #include "chassis/log.h"
+#include "chassis/rpc_lock.h"
 #include "chassis/sample.h"
 #include "chassis/startup.h"
 #include "internal.h"
@@ -232,11 +234,6 @@ const struct tab_schema *tab_server_cached_schema(const struct tab_server *serve
 
 /* ---- life ---- */
 
-static bool log_alive(void *self)
-{
-    return tab_store_alive(&((struct tab_server *)self)->store);
-}
-
 static void log_ended(void *self, struct base_status why)
 {
     struct tab_server *server = self;
@@ -359,9 +356,10 @@ static CH_WAITS struct base_status take_lock(struct tab_server *server)
 {
     char path[160];
     snprintf(path, sizeof(path), "/%s/locks/tabletserver/%s", server->cell, server->name);
-    BASE_TRY(ch_lock_acquire(server->naming, path, base_bytes_str(server->store.address),
-                             ch_in(server->env, LOCK_TIMEOUT_S * CH_S), &server->lock));
+    BASE_TRY(ch_lock_acquire_with_grace(server->naming, path, base_bytes_str(server->store.address),
+                                        ch_in(server->env, LOCK_TIMEOUT_S * CH_S), &server->lock));
     server->store.lock = server->lock;
+    ch_server_require_lock(server->rpc, server->lock);
     tab_metadata_hold(server->store.metadata, server->lock);
     server->store.fence = ch_lock_epoch(server->lock);
     snprintf(server->store.server, sizeof(server->store.server), "%s@%llu", server->name,
@@ -383,13 +381,13 @@ static CH_WAITS struct base_status serve_tablets(struct tab_server *server)
                                        .fence = server->store.fence,
                                        .segment_bytes = server->config->log_segment_bytes,
                                        .pipeline = (size_t)server->config->log_pipeline,
-                                       .alive = log_alive,
+                                       .lock = server->lock,
                                        .ended = log_ended,
                                        .self = server };
     for (;;) { /* blockstore may start after this server */
         status = tab_log_open(server->env, server->blk, &options, ch_in(server->env, 5 * CH_S),
                               &server->store.log);
-        if (!base_failed(status) || ch_cancelled() || !tab_store_alive(&server->store))
+        if (!base_failed(status) || ch_cancelled() || !tab_store_alive(&server->store, CH_NEVER))
             break;
         if (!ch_starting(server->env))
             ch_warn(server->env, "%s", base_status_text(&status));
@@ -469,8 +467,8 @@ static CH_WAITS void server_stop(void *self)
 {
     struct tab_server *server = self;
     /* Tablets that could not be unloaded are left to the master with the log, as after a crash. */
-    bool clean = server->serving && tab_store_alive(&server->store) && server->tablet_count == 0 &&
-                 !server->loading && !server->store.log_needed;
+    bool clean = server->serving && tab_store_holds_lock(&server->store) &&
+                 server->tablet_count == 0 && !server->loading && !server->store.log_needed;
     server->stopping = true;
     ch_cond_broadcast(&server->store.work);
     tab_metadata_stop(server->store.metadata);

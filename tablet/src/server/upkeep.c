@@ -48,6 +48,13 @@ static bool going_on(const struct tab_server *server)
     return !server->stopping && !ch_cancelled();
 }
 
+/* No work begins while the lock is in doubt. What is under way writes only files that nobody names
+ * yet, and waits before it changes METADATA. */
+static CH_WAITS bool may_begin(const struct tab_server *server)
+{
+    return tab_store_alive(&server->store, CH_NEVER) && going_on(server);
+}
+
 static void trouble_name(char *out, size_t size, const struct tab_tablet *tablet, const char *work)
 {
     snprintf(out, size, "%s of tablet %llx", work, (unsigned long long)tablet->id);
@@ -136,7 +143,7 @@ static void done(struct tab_server *server, struct tab_tablet *tablet, const cha
 
 static CH_WAITS void flush_level(struct tab_server *server, enum tab_level level)
 {
-    while (going_on(server)) {
+    while (may_begin(server)) {
         struct tab_tablet *tablet = next_to_flush(server, level);
         if (!tablet) {
             idle(server);
@@ -193,7 +200,7 @@ static struct tab_tablet *next_to_merge(struct tab_server *server, size_t least)
 
 static CH_WAITS void merge_above(struct tab_server *server, size_t least)
 {
-    while (going_on(server)) {
+    while (may_begin(server)) {
         struct tab_tablet *tablet = next_to_merge(server, least);
         if (!tablet) {
             idle(server);
@@ -382,7 +389,7 @@ static void splitter(void *arg)
 {
     CH_FIBER_ENTRY();
     struct tab_server *server = arg;
-    for (uint64_t failures = 0; going_on(server);) {
+    for (uint64_t failures = 0; may_begin(server);) {
         struct tab_tablet *large = NULL;
         size_t count = server->tablet_count;
         /* Start anywhere, so that a tablet that cannot be split now does not stop the others. */
@@ -410,7 +417,7 @@ static void keeper(void *arg)
 {
     CH_FIBER_ENTRY();
     struct tab_server *server = arg;
-    for (uint64_t second = 1; going_on(server); second++) {
+    for (uint64_t second = 1; may_begin(server); second++) {
         tab_loans_limit(&server->store, server->config->memory_bytes_max / 2, second);
         limit_log(server);
         if (second % QUOTA_S == 0 && ch_quota_any(server->env))

@@ -368,6 +368,11 @@ static void hold(void *arg)
     OK(put("hot", "old", &then));
     OK(txn_hold_new(client, soon(), &hold));
     OK(put("hot", "new", &now));
+    ch_sim_pause(world->zones[0].node, true); /* a stall of the masters does not end it */
+    rest(10 * CH_S);
+    cr_assert_not(txn_hold_lives(hold));
+    ch_sim_pause(world->zones[0].node, false);
+    cr_assert(txn_hold_confirm(hold, soon()));
     let_pass(300);
     cr_assert(txn_hold_lives(hold));
     cr_assert_str_eq(get_at("hot", then), "old");

@@ -7,18 +7,30 @@
 
 #include "chassis/clock.h"
 #include "chassis/service.h"
+#include "chassis/sim.h"
 
-bool tab_store_alive(const struct tab_store *store)
+bool tab_store_holds_lock(const struct tab_store *store)
 {
     return store->lock && ch_lock_held(store->lock);
+}
+
+bool tab_store_alive(const struct tab_store *store, ch_time deadline)
+{
+    return store->lock && ch_lock_wait_held(store->lock, deadline) == CH_OK;
 }
 
 struct base_status tab_store_check(const struct tab_store *store)
 {
     /* A server that has never had its lock has no tablets, and only forwards others' answers. */
-    return !store->lock || tab_store_alive(store)
+    return !store->lock || tab_store_alive(store, ch_context_deadline(CH_NEVER))
                ? BASE_STATUS_OK
-               : base_status_make(BASE_UNAVAILABLE, "this server has lost its lock");
+               : base_status_make(BASE_UNAVAILABLE, "this server may have lost its lock");
+}
+
+void tab_store_probe_doubt(const struct tab_store *store, const char *probe)
+{
+    if (store->lock && ch_lock_state(store->lock) == CH_LOCK_IN_DOUBT)
+        ch_sim_probe(store->env, probe);
 }
 
 void tab__file_path(struct tab_store *store, char *out, size_t size)
@@ -271,19 +283,25 @@ void tab__describe(const struct tab_tablet *tablet, const struct tab_view *view,
 /* The record is not as this server left it. While a server lives, only it changes the records that
  * name it. So the tablet was unloaded, or its table deleted. But then no acknowledged write is only
  * in memory and in the log, and no writer is inside. If there is one, another process changed the
- * record by mistake: this server ends, and leaves its log to be recovered. */
+ * record by mistake: this server ends, and leaves its log to be recovered.
+ *
+ * If the lock is in doubt, the master has probably taken the tablet from a server that it knows to
+ * be dead. This server ends then too: if its session lived on, it would trim the log without the
+ * tablet's writes in mind. */
 static void taken(struct tab_tablet *tablet)
 {
     struct tab_store *store = tablet->store;
     bool in_log = tablet->applied_seq > tablet->flushed_seq || tablet->inside > 0;
-    if (tablet->state == TAB_SERVING && in_log && tab_store_alive(store)) {
+    if (tablet->state == TAB_SERVING && in_log && ch_lock_state(store->lock) != CH_LOCK_LOST) {
+        bool is_sure = tab_store_holds_lock(store);
         store->log_needed = true;
         ch_service_fail(
             store->env,
             base_status_make(
-                BASE_DATA_LOSS,
-                "another process changed the record of tablet %llx, which this server serves",
-                (unsigned long long)tablet->id));
+                is_sure ? BASE_DATA_LOSS : BASE_UNAVAILABLE,
+                "another process changed the record of tablet %llx, which this server %s",
+                (unsigned long long)tablet->id,
+                is_sure ? "serves" : "served until its lease lapsed"));
     }
     tab_tablet_end(tablet, false);
 }
@@ -291,7 +309,6 @@ static void taken(struct tab_tablet *tablet)
 struct base_status tab__save(struct tab_tablet *tablet, const Strata__Tablet__V1__TabletMeta *meta,
                              ch_time deadline)
 {
-    BASE_TRY(tab_store_check(tablet->store));
     struct tab_metadata *metadata = tablet->store->metadata;
     struct base_status status =
         tablet->is_root ? tab_metadata_root_write(metadata, meta, deadline, &tablet->root_version)

@@ -90,9 +90,16 @@ struct tab_store {
 };
 /* `memory_bytes_max` limits all memtables together, METADATA's included. */
 void tab_store_rooms_init(struct tab_store *store, uint64_t memory_bytes_max);
-/* False: the server may not serve any more. Checked before every answer. */
-bool tab_store_alive(const struct tab_store *store);
-struct base_status tab_store_check(const struct tab_store *store) BASE_MUST_CHECK; /* UNAVAILABLE */
+/* Whether the server surely holds its lock now. If not, it may hold it again later. */
+bool tab_store_holds_lock(const struct tab_store *store);
+/* The same, but it waits while the lock is in doubt. So false means that the server is about to
+ * exit, unless the deadline has passed or the caller is cancelled. */
+bool tab_store_alive(const struct tab_store *store, ch_time deadline) CH_WAITS;
+/* Called before every answer. Waits like tab_store_alive, and fails with UNAVAILABLE. A call does
+ * not wait long, because the RPC server cuts it (chassis/rpc_lock.h). */
+struct base_status tab_store_check(const struct tab_store *store) CH_WAITS BASE_MUST_CHECK;
+/* Counts the probe if the lock is in doubt. */
+void tab_store_probe_doubt(const struct tab_store *store, const char *probe);
 
 /* ---- a tablet ---- */
 struct tab_ranges { /* deleted row ranges; immutable, shared by views */
@@ -335,10 +342,10 @@ struct base_status tab__drain(struct tab_tablet *tablet, ch_time deadline) CH_WA
 void tab__describe(const struct tab_tablet *tablet, const struct tab_view *view,
                    uint64_t flushed_seq, struct base_arena *arena,
                    Strata__Tablet__V1__TabletMeta *meta);
-/* Writes the record. The caller holds the commit mutex. Returns when the outcome is known, even
- * long after the deadline. FAILED_PRECONDITION: another process changed the record, and the tablet
- * is gone here. DEADLINE_EXCEEDED: the server ends before the outcome is known. Any other failure:
- * nothing was written. */
+/* Writes the record, once the server's lock is not in doubt. The caller holds the commit mutex.
+ * Returns when the outcome is known, even long after the deadline. FAILED_PRECONDITION: another
+ * process changed the record, and the tablet is gone here. DEADLINE_EXCEEDED: the server ends
+ * before the outcome is known. Any other failure: nothing was written. */
 struct base_status tab__save(struct tab_tablet *tablet, const Strata__Tablet__V1__TabletMeta *meta,
                              ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Gives the files that a loading tablet has borrowed from a backup names of its own. */

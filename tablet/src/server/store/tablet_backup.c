@@ -20,7 +20,7 @@ static CH_WAITS struct base_status checkpoint(struct tab_tablet *tablet, bool cl
         BASE_TRY(tab_tablet_flush(tablet, true, deadline));
     if (tablet && closed) /* after a flush, because those writes may wait for memory */
         BASE_TRY(flush_last_writes(tablet, deadline));
-    if (!tablet || tablet->state != TAB_SERVING || !tab_store_alive(tablet->store))
+    if (!tablet || !tab_store_alive(tablet->store, deadline) || tablet->state != TAB_SERVING)
         return base_status_make(BASE_OUT_OF_RANGE, "the row is not served here");
     /* Not flushed_seq: a range that was deleted since may have left some of the files already. */
     Strata__Tablet__V1__TabletMeta *meta = *reply = BASE_NEW(arena, Strata__Tablet__V1__TabletMeta);
@@ -67,8 +67,8 @@ struct base_status tab__adopt_files(struct tab_tablet *tablet, ch_time deadline)
     bool unnamed = base_failed(status);
     if (!unnamed) {
         status = tab__save(tablet, &meta, deadline);
-        unnamed =
-            base_failed(status) && status.code != BASE_DEADLINE_EXCEEDED && tab_store_alive(store);
+        unnamed = base_failed(status) && status.code != BASE_DEADLINE_EXCEEDED &&
+                  tab_store_alive(store, deadline);
     }
     for (size_t i = 0; i < tried; i++)
         tablet->view->files[i]->garbage = unnamed;

@@ -101,6 +101,7 @@ static CH_WAITS struct base_status save_root(struct tab_tablet *tablet,
     struct blk_stat *old;
     size_t count;
     BASE_TRY(blk_list(store->blk, TAB_ROOT_PREFIX, "", SIZE_MAX, deadline, arena, &old, &count));
+    BASE_TRY(tab_store_check(store));
     BASE_TRY(tab_record_file_end(&file, tab_record_file_add(&file, &copy)));
     BASE_TRY(tab__save(tablet, meta, deadline));
     for (size_t i = 0; i < count; i++) /* the next call deletes what this one cannot */
@@ -119,6 +120,8 @@ static CH_WAITS struct base_status commit(struct tab_tablet *tablet,
     if (change->flushed_memtables) /* the new files hold what was replayed */
         meta.n_redo = 0;
     struct base_status status = ch_fault(tablet->store->env, "tablet_commit_files");
+    tab_store_probe_doubt(tablet->store, change->flushed_memtables ? "tablet flush in doubt"
+                                                                   : "tablet compaction in doubt");
     if (!base_failed(status))
         status = tablet->is_root && ch_cell_level(tablet->store->env) >= 5
                      ? save_root(tablet, &meta, deadline, &arena)

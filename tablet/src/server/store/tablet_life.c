@@ -385,6 +385,7 @@ static CH_WAITS struct base_status part_halves(struct tab_tablet *tablet, struct
 {
     struct tab_store *store = tablet->store;
     BASE_TRY(ch_fault(store->env, "tablet_split_decided"));
+    tab_store_probe_doubt(store, "tablet split in doubt");
     BASE_TRY(tab_meta_put_tablet(store->metadata, &halves->left, left_version, true, step(store)));
     halves->right.left = NULL;
     return tab__save(tablet, &halves->right, step(store));

@@ -108,6 +108,7 @@ static CH_WAITS struct base_status finish(struct merge *merge, Strata__Tablet__V
 {
     struct tab_store *store = &merge->server->store;
     base_status_drop(ch_fault(store->env, "tablet_merge_prepared"));
+    tab_store_probe_doubt(store, "tablet merge in doubt");
     BASE_TRY(tab_meta_decide_merge(store->metadata, &meta, TAB_UNTIL_DECIDED, merge->arena));
     base_status_drop(ch_fault(store->env, "tablet_merge_decided"));
     BASE_TRY(tab__save(merge->right, meta, TAB_UNTIL_DECIDED));

@@ -218,12 +218,14 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
                                    bool alone, ch_time deadline, struct tab_write **result)
 {
     struct tab_store *store = tablet->store;
-    while (tablet->paused && tablet->state == TAB_SERVING)
+    BASE_TRY(tab_store_check(store));
+    while (tablet->paused && tablet->state == TAB_SERVING) {
         BASE_TRY(ch_outcome_status(CH_TRACE_WAIT("a tablet that splits or moves",
                                                  ch_cond_wait(&tablet->changed, deadline)),
                                    "waiting for a tablet that splits or moves"));
+        BASE_TRY(tab_store_check(store));
+    }
     BASE_TRY(row.len ? check_open(tablet) : check_serving(tablet));
-    BASE_TRY(tab_store_check(store));
     store->served++;
     struct tab_write *write = *result = write_new(tablet, TAB_RECORD_ENTRIES, alone);
     enum ch_outcome outcome = CH_OK;
@@ -246,7 +248,7 @@ struct base_status tab_write_begin(struct tab_tablet *tablet, struct base_bytes 
 struct tab_write *tab_write_begin_several(struct tab_tablet *tablet)
 {
     if (tablet->paused || tablet->inside_alone > 0 || tablet->schema->stream ||
-        base_status_drop(check_open(tablet)) != BASE_OK || !tab_store_alive(tablet->store))
+        base_status_drop(check_open(tablet)) != BASE_OK || !tab_store_holds_lock(tablet->store))
         return NULL;
     struct tab_write *write = write_new(tablet, TAB_RECORD_ENTRIES, false);
     write->several = true;
