@@ -11,7 +11,7 @@
  * 5. SealTail goes through the log, under the epoch. The first one decides; one of an older epoch
  *    changes nothing.
  * Failure: when too few answer, the status is UNAVAILABLE. The fences stay, and the next open goes
- * on from there. */
+ * on from there. It is DATA_LOSS when all servers answer, and too many replicas are damaged. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -33,9 +33,10 @@ struct tail_replica {
 };
 struct tail {
     uint64_t block;
-    bool narrow, damaged; /* damaged: a server doubts its replica */
+    bool narrow;
     size_t count, quorum, answered;
     size_t replaced; /* replicas at whose address another server answered */
+    size_t damaged;  /* replicas that their servers doubt */
     struct tail_replica replicas[BLK_REPLICAS_MAX];
 };
 struct fence_call { /* to one server, for all its blocks */
@@ -106,7 +107,7 @@ static void take_answer(struct recover *r, uint64_t server, const BLK_PB(Replica
                 t->replaced++;
                 continue;
             }
-            t->damaged |= info->doubtful;
+            t->damaged += info->doubtful;
             if (info->doubtful || !info->fenced)
                 continue;
             t->replicas[k].answered = true;
@@ -186,6 +187,12 @@ static CH_WAITS BASE_MUST_CHECK struct base_status fence_all(struct recover *r)
     if (!base_failed(status) && r->superseded)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "file %" PRIu64 " has a later writer now", r->file);
+    if (!base_failed(status) && few && few->damaged > 0 &&
+        few->answered + few->replaced + few->damaged == few->count) /* waiting would find no more */
+        status = base_status_make(BASE_DATA_LOSS,
+                                  "block %" PRIu64 ": %zu of its %zu replicas are damaged, so its "
+                                  "length is not known",
+                                  few->block, few->damaged, few->count);
     if (!base_failed(status) && few)
         status = base_status_make(
             BASE_UNAVAILABLE, "block %" PRIu64 ": %zu of its %zu servers answer, %zu are needed",

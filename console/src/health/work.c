@@ -40,6 +40,17 @@ static void trouble_judge(struct verdict *v, const char *process,
             "strata usage", "machines", .under = console__said(v, "disk_full", NULL));
     else if (same(what, "a last replica may have lagged"))
         SAY(v, "replica_lagged", WARNING, process, what, why, "strata check", page);
+    else if (same(what, "tablets with a damaged file"))
+        SAY(v, "file_damaged", CRITICAL, v->seen->cell,
+            "some rows are not served, because a file is damaged", why, command, page,
+            .advice = "start any machine that is down; if this is the only machine, run strata "
+                      "recover cluster --dry-run");
+    else if (strstr(what,
+                    "replay of shard")) /* no shard serves meanwhile, so one message will do */
+        SAY(v, "replay_due", CRITICAL, v->seen->cell,
+            console__said(v, "replay_due", NULL) ? TEXT(v, "%s: %s", process, what)
+                                                 : "Datastore waits for the end of a recovery",
+            why, command, page, .under = console__said(v, "replay_due", NULL));
     else if (trouble->ahead)
         SAY(v, "trouble_ahead", WARNING, process, TEXT(v, "%s: %s", process, what), why, command,
             page);

@@ -38,6 +38,7 @@ enum {
     TROUBLE_S = 10
 };
 #define TROUBLE "tablets"
+#define DAMAGE_TROUBLE "tablets with a damaged file" /* `strata status` recognizes this text */
 
 struct pass {
     struct tab_master *master;
@@ -46,6 +47,7 @@ struct pass {
     size_t live_count;
     size_t wrong;          /* things found wrong */
     size_t failed;         /* of these, not put right */
+    const char *damage;    /* why one of them cannot be loaded, if that is lost data; else NULL */
     struct base_buf upper; /* an array: the servers of the levels that are done */
 };
 
@@ -82,6 +84,8 @@ static CH_WAITS void do_job(struct job *job)
                 : tab_master_load(master, job->meta, job->table_name, job->address, deadline);
     if (base_failed(status)) {
         job->pass->failed++;
+        if (status.code == BASE_DATA_LOSS)
+            job->pass->damage = base_arena_strdup(&job->pass->arena, base_status_text(&status));
         ch_warn(master->env, "%s", base_status_text(&status));
     }
     base_status_free(&status);
@@ -473,6 +477,20 @@ static void tell(struct tab_master *master, size_t failed, const struct base_sta
                    failed);
 }
 
+/* No fail-over ends while a tablet's log or files are damaged, so that is shown at once. */
+static void tell_damage(struct pass *pass, const struct base_status *status)
+{
+    const char *damage = status->code == BASE_DATA_LOSS ? base_status_text(status) : pass->damage;
+    for (const struct tab_dead *dead = pass->master->dead; dead && !damage; dead = dead->next)
+        if (dead->damaged)
+            damage = base_arena_printf(&pass->arena, "the commit log of tabletserver %s is damaged",
+                                       dead->server);
+    if (damage && (pass->failed > 0 || base_failed(*status)))
+        ch_trouble(pass->master->env, DAMAGE_TROUBLE, "%s", damage);
+    else if (!ch_cancelled()) /* a pass that was cut short has not tried all tablets */
+        ch_trouble_over(pass->master->env, DAMAGE_TROUBLE);
+}
+
 static CH_WAITS bool one_pass(struct tab_master *master)
 {
     struct pass pass = { .master = master };
@@ -501,6 +519,7 @@ static CH_WAITS bool one_pass(struct tab_master *master)
     if (clean && ch_lock_held(master->lock))
         tab_master_sweep(master, pass.live, pass.live_count);
     tell(master, pass.failed, &status);
+    tell_damage(&pass, &status);
     base_status_free(&status);
     base_buf_free(&pass.upper);
     base_arena_free(&pass.batch);

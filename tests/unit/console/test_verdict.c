@@ -255,6 +255,16 @@ Test(verdict, a_trouble_is_critical_when_clients_have_waited_for_long)
     cr_assert(is(status->limited_by->subject, "txserver/1"));
 }
 
+Test(verdict, a_damaged_file_and_an_unfinished_replay_are_critical_at_once)
+{
+    well_cell(3);
+    trouble(0, "replay of shard-0", "shard 2 has not", 0);
+    trouble(1, "replay of shard-1", "shard 2 has not", 0);
+    EXPECT("ill, replay_due: replay_due+1");
+    trouble(2, "tablets with a damaged file", "the commit log is damaged", 0);
+    EXPECT("ill, file_damaged: replay_due+1 file_damaged");
+}
+
 Test(verdict, a_last_replica_that_may_have_lagged_has_its_own_message)
 {
     well_cell(3);
