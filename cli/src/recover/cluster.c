@@ -2,8 +2,9 @@
  *
  * It stops them, rebuilds one blockmaster and one clustermaster on this host, and removes the lost
  * machines from this host's files. Then it starts the machines, recovers the shards that have no
- * leader, and checks the data. Each step may be done twice, so a repeat after a kill begins again
- * with the first or the second half, as the note of plan.h says. */
+ * leader, waits until all shards have replayed their logs, and checks the data. Each step may be
+ * done twice, so a repeat after a kill begins again with the first or the second half, as the note
+ * of plan.h says. */
 #include <string.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "dialogue.h"
 #include "hosts.h"
 #include "plan.h"
+#include "replay.h"
 #include "shard.h"
 #include "tablet/damage.h"
 #include "zones/shards.h"
@@ -230,7 +232,7 @@ static CH_WAITS struct base_status shards_recover(struct cli *cli, ch_time deadl
     }
 }
 
-static CH_WAITS struct base_status cluster_start(struct cli *cli)
+static CH_WAITS struct base_status cluster_start(struct cli *cli, bool logs_replaced)
 {
     ch_time deadline = ch_in(cli->env, START_S * CH_S);
 
@@ -238,6 +240,7 @@ static CH_WAITS struct base_status cluster_start(struct cli *cli)
     BASE_TRY(machines_start(cli));
     BASE_TRY(tab_damage_wait(cli->env, cli_observed(cli)->naming, cli->cell.cell, deadline));
     BASE_TRY(shards_recover(cli, deadline));
+    BASE_TRY(cli_replay_wait(cli, logs_replaced, deadline));
     return cli_tasks_wait(cli, deadline);
 }
 
@@ -288,6 +291,8 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
         printf("No machine is lost, and the masters' logs are sound.\n");
     if (plan.stage != CLI_RECOVERY_STARTING) {
         cli_recovery_shards_print(cli, &plan);
+        if (replaces)
+            cli_replay_plan_print();
         cli_recover_backup_say(plan.backup);
     }
     if (!cli_recover_ask(args, "recovery may lose acknowledged writes", &exit_code))
@@ -297,7 +302,7 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
     else if (begun)
         status = older_versions_replace(cli);
     if (!base_failed(status))
-        status = cluster_start(cli);
+        status = cluster_start(cli, replaces || begun);
     if (base_failed(status))
         return cli_fail(cli, base_status_wrap(status, "the recovery is not complete, so repeat "
                                                       "this command"));

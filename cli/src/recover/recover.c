@@ -140,8 +140,8 @@ static CH_WAITS int diagnose(struct cli *cli, const struct cli_args *args)
     else if (!stranded)
         printf("Each Raft group has a leader, so there is nothing to recover.\n");
     if (blocks_lead && cli->cell.machine_count == 1)
-        printf(
-            "If strata check finds rows that cannot be read: strata recover cluster --dry-run\n");
+        printf("If strata status reports a damaged file, or strata check finds rows that cannot be "
+               "read: strata recover cluster --dry-run\n");
     return blocks_lead && !stranded && !*missing ? CLI_OK : CLI_FAILED;
 }
 

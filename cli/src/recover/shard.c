@@ -80,13 +80,17 @@ static void losses_print(struct cli *cli, const struct txn_recovery *recovery)
         printf(". Their newest row in the data table is from %s.\n",
                cli_time_text(cli, table->newest));
     if (recovery->outlook->safe_until)
-        printf("Acknowledged commits with a commit time up to %s survive. Later ones may be lost, "
-               "whole or in part.\n",
+        printf("Acknowledged commits with a commit time up to %s survive, except in key "
+               "ranges that are damaged. Later ones may be lost, whole or in part.\n",
                cli_time_text(cli, recovery->outlook->safe_until));
     else
         printf("No time can be given up to which all commits survive, because no log tells how far "
                "the data table is. It usually lacks less than the last second before the failure. "
                "Those commits are lost, whole or in part.\n");
+    if (recovery->outlook->too_old)
+        printf("It leaves out %s, because the log may lack later deletes, and the data table "
+               "forgets those after the retention.\n",
+               cli_counted(&cli->arena, recovery->outlook->too_old, "old commits"));
     printf("Commits whose outcome was unknown may take effect.\n");
 }
 

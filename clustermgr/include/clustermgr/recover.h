@@ -6,7 +6,8 @@
  * past every version, lock epoch and session id that the old group can have issued. All sessions
  * have ended, and the lost machines are forgotten with their pins. Only the clustermaster's own
  * machine keeps its seat. The cluster has this program's feature level, because older programs
- * would not refuse the old members. */
+ * would not refuse the old members. Its txservers replay their logs before they serve
+ * (txlayer/recovery.h). */
 #ifndef CLUSTERMGR_RECOVER_H
 #define CLUSTERMGR_RECOVER_H
 

@@ -2,12 +2,14 @@
  * that state directly, and makes it the snapshot of the new group. */
 #include "clustermgr/recover.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "chassis/chosen.h"
 #include "chassis/naming.h"
+#include "chassis/recovered.h"
 #include "chassis/version.h"
 #include "consensus/recover.h"
 #include "state.h"
@@ -427,6 +429,19 @@ static void state_renew(struct clu_state *state, const struct clu_recover_option
     pinned_place(state, now_us, arena);
 }
 
+/* The counter has just jumped, so no earlier recovery has had this id. The txservers count their
+ * retention back from the time, and one that is too early is unsafe. So the log corrects a host
+ * whose clock is behind. */
+static void recovery_announce(const struct clu_remains *remains, int64_t now_us,
+                              struct base_arena *arena)
+{
+    struct clu_state *state = remains->state;
+
+    name_put(state, base_arena_printf(arena, CH_RECOVERED_NAME, state->cell),
+             base_arena_printf(arena, "%" PRIu64 " %" PRId64, state->version,
+                               MAX(now_us, remains->last_change_us)));
+}
+
 struct base_status clu_master_recover(struct ch_env *env, const struct clu_recover_options *options)
 {
     struct con_survey survey = { 0 };
@@ -436,6 +451,7 @@ struct base_status clu_master_recover(struct ch_env *env, const struct clu_recov
 
     if (!base_failed(status)) {
         state_renew(remains.state, options, remains.version_seen, ch_wall_us(env), &survey.arena);
+        recovery_announce(&remains, ch_wall_us(env), &survey.arena);
         clu__state_save(remains.state, &snapshot);
         con_survey_replace(&survey, base_buf_bytes(&snapshot));
         status = con_recover(env, options->dir, &survey,

@@ -199,6 +199,20 @@ story_damage() {
   done < <(LC_ALL=C grep -rlaP '\x57\xfb\x80\x8b\x24\x75\x47\xdb' --include='*.blk' "$STRATA_DIR/machines/m1") # LevelDB's magic
   damaged=1 recovers
   must grep -q 'is corrupt' "$dir/said"
+  step "damage in the blockserver's journal, which cuts the data table's commit log short"
+  must "$strata" put Item/1 '{"mark": "Vq7Zx1"}'
+  journals=$STRATA_DIR/machines/m1/agent/tasks/blockserver/0/journal
+  eventually grep -rlaF Vq7Zx1 "$journals"
+  must "$strata" put Item/2 '{"n": 2}' # Its entry records the first one as applied.
+  must "$strata" down --kill
+  IFS=: read -r file at _ < <(grep -raboF Vq7Zx1 "$journals")
+  printf 'damage' | must dd of="$file" bs=1 seek="$at" conv=notrunc status=none
+  "$strata" up --timeout 1s >/dev/null 2>&1 # The txserver starts only if METADATA is served.
+  soon 'because a file is damaged' status
+  "$strata" recover cluster --yes >"$dir/said"
+  must grep -q 'commits of their logs to the data table again' "$dir/said"
+  shows 'n: 2' gql 'SELECT COUNT(*) AS n FROM Item'
+  shows 'are being deleted' check accept --yes
   step "damage in the snapshots of both masters"
   must "$strata" down --kill
   for file in "$STRATA_DIR"/machines/m1/{master,agent/tasks/blockmaster/0/log}/snapshot-*; do

@@ -36,6 +36,14 @@ void stop_in_order(struct cell_program *unused) CH_WAITS;
 /* The tablets are flushed, and their new server begins a new log. */
 void restart_the_tabletserver(void) CH_WAITS;
 
+/* test_recover_machines.c, also for test_recover_table.c. */
+void delete_a_database(struct ds_api *api) CH_WAITS;
+void check_the_deleted_database(struct ds_api *api) CH_WAITS;
+/* Waits until each machine has a replica of each block. */
+void wait_replicated(struct ds_api *api) CH_WAITS;
+/* As `strata recover cluster` on the survivor, whose power must be off. Sets world.loss.damages. */
+void recover_machine(struct ds_api *api) CH_WAITS;
+
 /* recover_history.c: a tablet loses its current file, or else a history file. After the recovery,
  * all reads MUST show the newest surviving version of a live row, and no deleted row. */
 void history_lose_a_file(struct ds_api *api, bool current) CH_WAITS;

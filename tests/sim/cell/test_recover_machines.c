@@ -71,7 +71,7 @@ static CH_WAITS void check_the_audit_log(void)
          reply->n_records, world.audit_records);
 }
 
-static CH_WAITS void delete_a_database(struct ds_api *api)
+void delete_a_database(struct ds_api *api)
 {
     ds_mutation *mutation = ds_upsert(&cell.arena, ds_entity_new(&cell.arena, "Write", "deleted"));
 
@@ -82,7 +82,7 @@ static CH_WAITS void delete_a_database(struct ds_api *api)
     api->database = "";
 }
 
-static CH_WAITS void check_the_deleted_database(struct ds_api *api)
+void check_the_deleted_database(struct ds_api *api)
 {
     ds_key *key = ds_key_new(&cell.arena, "Write", "deleted");
     ds_entity *found;
@@ -93,8 +93,7 @@ static CH_WAITS void check_the_deleted_database(struct ds_api *api)
     api->database = "";
 }
 
-/* Waits until each machine has a replica of each block. */
-static CH_WAITS void wait_replicated(struct ds_api *api)
+void wait_replicated(struct ds_api *api)
 {
     struct ch_leader *leader = ch_leader_new(cell_env(), "/local/blockmaster", api->naming[0]);
     Strata__Blockstore__V1__GetStatusRequest request =
@@ -210,7 +209,7 @@ static CH_WAITS void recover_shards(struct ds_api *api)
     }
 }
 
-static CH_WAITS void recover(struct ds_api *api)
+void recover_machine(struct ds_api *api)
 {
     uint64_t how = cell_below(4); /* the power fails meanwhile, and then it may all be repeated */
 
@@ -262,7 +261,7 @@ static void run(void *arg)
     cell_rest(0, cell_below(4) ? 0 : 2 * CH_S);
     fault_inject(fault);
     writes_stop();
-    recover(&api);
+    recover_machine(&api);
     backup_check(&api, &world.loss);
     writes_everywhere(&api);
     writes_check(&api, &world.loss);
@@ -365,7 +364,7 @@ static void run_lost_file(void *current)
     ds_open(&api, cell_env(), 0);
     history_lose_a_file(&api, *(bool *)current);
     power(false);
-    recover(&api);
+    recover_machine(&api);
     history_check(&api, *(bool *)current);
     ds_close(&api);
     cell_down();

@@ -7,6 +7,7 @@
 #define TXLAYER_RECOVERY_H
 
 #include "chassis/env.h"
+#include "chassis/naming.h"
 #include "strata/txlayer/v1/recovery.pb-c.h"
 
 struct txn_recovery_server {
@@ -54,5 +55,18 @@ struct txn_log_survey {
 struct base_status txn_recovery_survey(struct ch_env *env, const char *dir,
                                        struct base_arena *arena,
                                        struct txn_log_survey *survey) CH_WAITS BASE_MUST_CHECK;
+
+/* After a recovery of the cluster (clustermgr/recover.h), the data table may lack commits that the
+ * shards' logs have. So each shard writes them again, and none serves until all have done so. A
+ * shard that elects a leader does that by itself, and any other in txn_recovery_run. */
+struct txn_replayed {
+    uint64_t commits;  /* that were written, whether or not the table lacked them */
+    uint64_t left_out; /* commits that might have brought back deleted rows or older values */
+};
+/* Waits until all shards have replayed, and adds up their numbers. They are 0 if the cluster was
+ * never recovered. UNAVAILABLE at the deadline names a shard that has not replayed. */
+struct base_status txn_replay_wait(struct ch_env *env, struct ch_naming *naming, const char *cell,
+                                   ch_time deadline,
+                                   struct txn_replayed *replayed) CH_WAITS BASE_MUST_CHECK;
 
 #endif

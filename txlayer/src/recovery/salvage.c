@@ -181,7 +181,7 @@ static struct base_status image_take(struct reading *reading, struct base_bytes 
     struct txn__zones zones;
     BASE_TRY(txn__image_decode(state, &image, &zones));
     salvage->limit = image.limit;
-    salvage->closed = image.timestamp;
+    salvage->closed = salvage->since = image.timestamp;
     salvage->ids = image.ids;
     reading->written = written_of(salvage, &zones);
     return txn__agreed_load(&salvage->agreed, image.agreed);
@@ -257,6 +257,32 @@ uint64_t txn__salvage_safe_until(const struct txn__salvage *salvage)
     for (const struct txn__prepared *at = salvage->agreed.prepared; at; at = at->hh.next)
         until = MIN(until, at->step->timestamp - 1);
     return until;
+}
+
+static bool is_only_voter(const struct con_survey *survey)
+{
+    bool votes = false;
+    for (uint32_t i = 0; i < survey->config.count; i++) {
+        const struct con_member *member = &survey->config.members[i];
+        if (member->id == survey->member)
+            votes = member->voter;
+        else if (member->voter || member->voter_old)
+            return false;
+    }
+    return votes;
+}
+
+bool txn__salvage_is_complete(const struct txn__salvage *salvage, const struct con_survey *survey,
+                              uint64_t term_seen, uint64_t timestamp)
+{
+    if (salvage->agreed.has_gap)
+        return false;
+    if (salvage->closed >= timestamp)
+        return true;
+    /* Nothing is committed without a group's only voter. But damage may have cut the end off its
+     * log, and a later term shows that a recovery has replaced the group. */
+    return is_only_voter(survey) && (!survey->damage || survey->corrected) &&
+           survey->term >= term_seen;
 }
 
 struct base_status txn_recovery_survey(struct ch_env *env, const char *dir,

@@ -19,6 +19,7 @@ struct txn__salvage {
     uint64_t last, last_term; /* of the last entry that can be read, also behind damage */
     uint64_t limit;           /* the log has used no timestamp above */
     uint64_t closed;          /* of the last entry that is known to be in the table; 0: none is */
+    uint64_t since;           /* of the snapshot: the log has had every commit after it */
     bool has_zones;           /* it names several */
     struct txn__salvaged *commits;
     size_t commit_count;
@@ -32,6 +33,11 @@ struct txn__salvage {
 struct base_status txn__salvage_read(const struct con_survey *survey,
                                      struct txn__salvage *salvage) BASE_MUST_CHECK;
 void txn__salvage_free(struct txn__salvage *salvage);
+
+/* Whether the log provably has no gap, and has all commits of its shard up to `timestamp`.
+ * `term_seen` is the greatest term of the shard that any server knows. */
+bool txn__salvage_is_complete(const struct txn__salvage *salvage, const struct con_survey *survey,
+                              uint64_t term_seen, uint64_t timestamp);
 
 /* What `agreed` of shard `from` has in common with the shard `to`, in `arena`. */
 txn__partner *txn__partner_of(const struct txn__agreed *agreed, uint32_t from, uint32_t to,

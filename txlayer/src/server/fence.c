@@ -2,7 +2,8 @@
  *
  * Old members that return together could elect a leader before they meet the new group. So the node
  * /CELL/groups/recovered/shard-N holds a term of the new group, in decimal digits, and every
- * txserver reads those nodes before it opens a log. */
+ * txserver reads those nodes before it opens a log. The same watch shows a recovery of the
+ * whole cluster (replay.h). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -17,10 +18,12 @@ static void run_fence(void *arg)
     CH_FIBER_ENTRY();
     struct txn__server *server = arg;
     uint64_t generation = 0;
-    while (ch_name_watch_wait(server->recovered, &generation, CH_NEVER) == CH_OK)
+    while (ch_name_watch_wait(server->recovered, &generation, CH_NEVER) == CH_OK) {
+        txn__replay_learn(server);
         for (uint32_t i = 0; i < server->shard_count; i++)
             if (server->shards[i]->log)
                 con_log_replaced(server->shards[i]->log, txn__recovered_term(server->shards[i]));
+    }
 }
 
 struct base_status txn__fence_open(struct txn__server *server, const char *cell)
@@ -30,6 +33,7 @@ struct base_status txn__fence_open(struct txn__server *server, const char *cell)
     server->recovered = ch_name_watch(server->holds.naming, server->recovered_name);
     BASE_TRY(ch_outcome_status(ch_name_watch_wait(server->recovered, &generation, CH_NEVER),
                                "read which shards were recovered"));
+    txn__replay_learn(server);
     return ch_gate_spawn(&server->gate, "txn fence", run_fence, server);
 }
 

@@ -235,6 +235,8 @@ static void keep_shard(void *arg)
             (void)!ch_cond_wait(&shard->taken, CH_NEVER);
         else if (declines)
             decline(shard, what);
+        else if (txn__replay_is_due(shard))
+            txn__replay_step(shard);
         else if (txn__old_log_apply(shard))
             serve_term(shard);
     }

@@ -1,4 +1,4 @@
-/* recover.c: the service strata.txlayer.v1.Recovery. README.md, invariants Y1 to Y5. */
+/* recover.c: the service strata.txlayer.v1.Recovery. README.md, invariants Y1 to Y5 and Y9. */
 #include <sys/param.h>
 
 #include "chassis/event.h"
@@ -6,6 +6,7 @@
 #include "recovery/salvage.h"
 #include "server.h"
 #include "strata/txlayer/v1/recovery.strata.h"
+#include "tablet/damage.h"
 
 enum { NAMED_DATABASES_MAX = 20, TABLE_CALL_S = 60 };
 
@@ -98,11 +99,13 @@ static CH_WAITS struct base_status partner_tell(struct txn__shard *other, uint32
         partner = txn__partner_of(&other->agreed, other->index, shard, arena);
         partner->leads = other->term != 0;
         partner->limit = other->limit;
+        partner->since = other->agreed.mapped ? other->forgotten_timestamp : 0;
     } else {
         struct remains remains;
         status = remains_read(other, arena, &remains);
         partner = txn__partner_of(&remains.salvage.agreed, other->index, shard, arena);
         partner->limit = remains.salvage.limit;
+        partner->since = remains.salvage.agreed.mapped ? remains.salvage.since : 0;
         remains_free(&remains);
     }
     BASE_GROW(arena, told->partners, told->n_partners);
@@ -148,9 +151,22 @@ static CH_WAITS struct base_status inspect_shard(void *self, struct ch_call *cal
 
 /* ---- RecoverShard ---- */
 
+static CH_WAITS struct base_status damage_find(const struct txn__shard *shard,
+                                               struct base_arena *arena, bool *found)
+{
+    const struct txn__server *server = shard->server;
+    struct ch_name_entry *records = NULL;
+    size_t count = 0;
+    BASE_TRY(ch_name_list(server->holds.naming,
+                          base_arena_printf(arena, TAB_DAMAGE_NAME, server->cell),
+                          ch_in(shard->env, TABLE_CALL_S * CH_S), arena, &records, &count));
+    *found = count > 0;
+    return BASE_STATUS_OK;
+}
+
 /* The applier writes a chunk only when all before it are written, and in the order of timestamps.
  * So the table has every commit that is older than a chunk's worth of cells. That order does not
- * hold for sharded databases. */
+ * hold for sharded databases, and damage may have taken commits of any age. */
 static CH_WAITS struct base_status table_read(struct txn__shard *shard,
                                               const struct txn__agreed *agreed,
                                               struct base_arena *arena, table_t *table)
@@ -170,58 +186,105 @@ static CH_WAITS struct base_status table_read(struct txn__shard *shard,
             table->databases[table->n_databases++] = ch_data_of(name);
     }
     table->newest = newest->count ? newest->at[0] : 0;
-    if (newest->count == TXN__NEWEST_KEPT && !agreed->mapped)
+    /* The tabletmaster records all damage before it serves a row. So this follows the reads. */
+    bool damaged = false;
+    BASE_TRY(damage_find(shard, arena, &damaged));
+    if (newest->count == TXN__NEWEST_KEPT && !agreed->mapped && !damaged)
         table->safe_until = newest->at[TXN__NEWEST_KEPT - 1] - 1;
     return BASE_STATUS_OK;
 }
 
-/* Y2. A commit that was written goes to the table again, because a table that was itself recovered
- * may lack it. But garbage collection may have removed an old one's tombstones (A3). One that was
- * not written is passed over if the table is complete beyond it: it is there, or never happened. */
-static bool is_to_write(const struct txn__shard *shard, const struct txn__salvaged *commit,
-                        const table_t *table)
+/* What decides the fate of the log's commits. */
+struct choice {
+    struct txn__replay_limits limits;
+    bool after_cluster;   /* the cluster was recovered, and the shards have not replayed since */
+    uint64_t table_until; /* the table has every commit up to this timestamp */
+};
+
+enum fate {
+    FATE_WRITE,    /* it goes to the table */
+    FATE_NEEDLESS, /* the table has it, or it never happened */
+    FATE_LEFT_OUT, /* the table may lack it, but it could bring back a deleted row */
+};
+
+static struct choice choice_make(const struct txn__shard *shard, const struct remains *remains,
+                                 const request_t *request, const table_t *table)
 {
-    int64_t collected_us = ch_wall_us(shard->env) - shard->config->retention / CH_US;
-    return commit->written ? (int64_t)commit->txn.timestamp > collected_us
-                           : commit->txn.timestamp > table->safe_until;
+    const struct txn__salvage *salvage = &remains->salvage;
+    const struct txn__replay_report *reports = shard->server->replay.progress.reports;
+    struct choice choice = {
+        .limits =
+            txn__replay_limits_of(shard, &salvage->agreed, MAX(salvage->closed, table->newest)),
+        .after_cluster = txn__replay_is_due(shard),
+    };
+    /* One tablet of a recovered table may lack the end of its commit log while another has later
+     * commits, and no record of damage tells of that. */
+    choice.table_until = choice.after_cluster ? 0 : table->safe_until;
+    choice.limits.log_is_complete = txn__salvage_is_complete(
+        salvage, &remains->survey, request->term_seen, choice.limits.collected_until);
+    /* The shards that are recovered after this one have not announced their logs yet. */
+    for (size_t i = 0; i < request->n_partners && choice.after_cluster && reports; i++) {
+        const txn__partner *partner = request->partners[i];
+        if (partner->shard < TXN_PLAN_SHARDS_MAX &&
+            reports[partner->shard].stage == TXN__REPLAY_SILENT)
+            choice.limits.all_logs_since = MAX(choice.limits.all_logs_since, partner->since);
+    }
+    return choice;
 }
 
-static CH_WAITS struct base_status cells_put(struct txn__shard *shard,
-                                             const struct txn__cell_write *cells, size_t *count)
+/* Y2. A recent commit that was applied is always written again, because an older release may have
+ * recovered the table without a replay. An old one is written only when a replay is due. Otherwise
+ * the table goes on collecting, and an interruption could leave a row without its tombstone. */
+static enum fate fate_of(const struct choice *choice, const struct txn__salvaged *commit)
 {
-    size_t all = *count;
-    *count = 0;
-    return all ? txn__data_put(shard->tables, cells, all, true,
-                               ch_in(shard->env, TABLE_CALL_S * CH_S))
-               : BASE_STATUS_OK;
+    uint64_t timestamp = commit->txn.timestamp;
+    if (commit->written ? !choice->after_cluster && timestamp <= choice->limits.collected_until
+                        : timestamp <= choice->table_until)
+        return FATE_NEEDLESS;
+    return txn__is_replayable(&choice->limits, &commit->txn, commit->written) ? FATE_WRITE
+                                                                              : FATE_LEFT_OUT;
+}
+
+/* Fills in the reply's numbers, and returns those for the other shards. */
+static struct txn__replay_report fates_count(const struct choice *choice,
+                                             const struct txn__salvage *salvage, reply_t *reply)
+{
+    struct txn__replay_report report = { .stage = TXN__REPLAY_DONE,
+                                         .since = salvage->agreed.mapped ? salvage->since : 0 };
+    uint64_t log_until = txn__salvage_safe_until(salvage);
+    for (size_t i = 0; i < salvage->commit_count; i++) {
+        const struct txn__salvaged *commit = &salvage->commits[i];
+        enum fate fate = fate_of(choice, commit);
+        report.commits += fate == FATE_WRITE;
+        report.left_out += fate == FATE_LEFT_OUT;
+        reply->commits += fate == FATE_WRITE && !commit->written;
+        if (fate == FATE_LEFT_OUT && !commit->written) {
+            reply->too_old++;
+            log_until = MIN(log_until, commit->txn.timestamp - 1);
+        }
+    }
+    reply->safe_until = MAX(log_until, reply->table->safe_until);
+    return report;
 }
 
 static CH_WAITS struct base_status commits_write(struct txn__shard *shard,
-                                                 struct txn__salvage *salvage, const table_t *table)
+                                                 const struct txn__salvage *salvage,
+                                                 const struct choice *choice)
 {
-    struct txn__cell_write *cells =
-        BASE_NEW_ARRAY(&salvage->arena, struct txn__cell_write, TXN__MUTATIONS_MAX);
-    size_t count = 0, bytes = 0;
-    for (size_t i = 0; i < salvage->commit_count; i++) {
-        const struct txn__logged *txn = &salvage->commits[i].txn;
-        if (!is_to_write(shard, &salvage->commits[i], table))
-            continue;
-        for (const struct txn__logged_write *at = txn->writes; at < txn->writes + txn->write_count;
-             at++) {
-            cells[count++] = (struct txn__cell_write){ txn->database, txn->timestamp, at };
-            bytes += txn->database.len + at->key.len + at->value.len;
-            if (count < TXN__MUTATIONS_MAX && bytes < TXN__MUTATE_BYTES_MAX)
-                continue;
-            BASE_TRY(cells_put(shard, cells, &count));
-            bytes = 0;
-        }
-    }
-    return cells_put(shard, cells, &count);
+    struct txn__replay_writer writer = { .shard = shard };
+    struct base_status status = BASE_STATUS_OK;
+    for (size_t i = 0; i < salvage->commit_count && !base_failed(status); i++)
+        if (fate_of(choice, &salvage->commits[i]) == FATE_WRITE)
+            status = txn__replay_add(&writer, &salvage->commits[i].txn);
+    if (!base_failed(status))
+        status = txn__replay_flush(&writer);
+    txn__replay_writer_free(&writer);
+    return status;
 }
 
 /* Y3. The state of a shard whose rows are all in the table. Returns its index. */
 static uint64_t image_make(const struct txn__shard *shard, const struct txn__salvage *salvage,
-                           const table_t *table, struct base_buf *out)
+                           const struct choice *choice, const table_t *table, struct base_buf *out)
 {
     struct txn__ids *ids = txn__ids_new(TXN__IDS_MAX);
     struct base_buf agreed = { 0 };
@@ -231,7 +294,7 @@ static uint64_t image_make(const struct txn__shard *shard, const struct txn__sal
     txn__ids_load(ids, salvage->ids);
     for (const struct txn__salvaged *at = salvage->commits;
          at < salvage->commits + salvage->commit_count; at++)
-        if (at->txn.id.len == TXN__ID_BYTES && (at->written || is_to_write(shard, at, table)))
+        if (at->txn.id.len == TXN__ID_BYTES && (at->written || fate_of(choice, at) == FATE_WRITE))
             txn__ids_add(ids, at->txn.id, at->txn.timestamp);
     txn__agreed_save(&salvage->agreed, &agreed);
     txn__image_encode(&(struct txn__image){ .index = index,
@@ -248,13 +311,14 @@ static uint64_t image_make(const struct txn__shard *shard, const struct txn__sal
 
 static CH_WAITS struct base_status log_replace(struct txn__shard *shard,
                                                const struct remains *remains,
+                                               const struct choice *choice,
                                                const request_t *request, struct base_arena *arena,
                                                reply_t *reply)
 {
     struct base_buf image = { 0 };
     struct con_survey state = { .term = remains->survey.term };
     struct con_recovery how = { .self = shard->self, .term_seen = request->term_seen };
-    state.snapshot_index = image_make(shard, &remains->salvage, reply->table, &image);
+    state.snapshot_index = image_make(shard, &remains->salvage, choice, reply->table, &image);
     state.state = base_buf_bytes(&image);
     struct base_status status =
         con_recover(shard->env, dir_of(shard, arena), &state, &how, &reply->term);
@@ -285,14 +349,14 @@ static CH_WAITS struct base_status remains_use(const struct job *job, struct rem
     reply->table = request->table ?: TXN__MESSAGE(job->arena, TableSurvey, table_survey);
     if (!request->table)
         BASE_TRY(table_read(shard, &salvage->agreed, job->arena, reply->table));
-    reply->safe_until = MAX(txn__salvage_safe_until(salvage), reply->table->safe_until);
-    for (size_t i = 0; i < salvage->commit_count; i++)
-        reply->commits +=
-            !salvage->commits[i].written && is_to_write(shard, &salvage->commits[i], reply->table);
+    struct choice choice = choice_make(shard, remains, request, reply->table);
+    struct txn__replay_report report = fates_count(&choice, salvage, reply);
     if (request->dry_run)
         return BASE_STATUS_OK;
-    BASE_TRY(commits_write(shard, salvage, reply->table));
-    BASE_TRY(log_replace(shard, remains, request, job->arena, reply));
+    BASE_TRY(commits_write(shard, salvage, &choice));
+    /* The report comes first, because the new log no longer shows how far back the old one went. */
+    BASE_TRY(txn__replay_report(shard, &salvage->agreed, report));
+    BASE_TRY(log_replace(shard, remains, &choice, request, job->arena, reply));
     ch_event(shard->env, CH_LOG_WARN,
              "an administrator has recovered shard %u here; acknowledged commits may be lost",
              shard->index);

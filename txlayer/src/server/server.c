@@ -85,6 +85,7 @@ static CH_WAITS void stop(void *self)
     txn__plans_close(&server->plans);
     if (server->recovered)
         ch_name_watch_free(server->recovered);
+    txn__progress_free(&server->replay.progress);
     con_tasks_free(&server->tasks);
     con_journal_close(server->journal);
     txn_client_free(server->client);

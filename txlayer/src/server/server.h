@@ -8,6 +8,7 @@
 #include "consensus/tasks.h"
 #include "lead.h"
 #include "plans.h"
+#include "replay.h"
 
 struct txn__server {
     struct ch_env *env;
@@ -29,6 +30,7 @@ struct txn__server {
     struct ch_mutex placing;         /* held while members are opened, closed or founded */
     struct ch_name_watch *recovered; /* fence.c */
     const char *recovered_name;
+    struct txn__replay replay;
     struct ch_gate gate;
     uint64_t work; /* for the writes of all its members (spread/balance.h) */
     char *cell, *data_dir;

@@ -99,6 +99,8 @@ void txn__shard_batch_written(struct txn__shard *shard)
     shard->kept_bytes += batch->body.len;
     base_arena_free(&batch->arena);
     shard->unwritten = TAILQ_NEXT(batch, link);
+    if (txn__replay_is_due(shard)) /* Y8: the table may have lost any batch since the snapshot */
+        return;
     while (shard->kept_bytes > ch_memory_share(shard->env, 64, TXN__KEPT_BYTES_MAX))
         forget_first(shard);
 }
@@ -308,11 +310,12 @@ static size_t saved_bytes(void *self, struct base_bytes command)
     return txn__entry_saved_bytes(command);
 }
 
-/* Every zone must still find in the log what its data table lacks. */
+/* Every zone must still find in the log what its data table lacks. After a recovery of the cluster,
+ * that may be any entry (Y8). */
 static uint64_t covered(void *self)
 {
     const struct txn__shard *shard = self;
-    uint64_t index = txn__shard_written(shard);
+    uint64_t index = txn__replay_is_due(shard) ? 0 : txn__shard_written(shard);
     for (size_t i = 0; i < shard->logged.count; i++)
         if (strcmp(shard->logged.at[i].name, shard->zone) != 0 &&
             shard->logged.at[i].written < index)
