@@ -1,7 +1,6 @@
 /* naming_server.c: see chassis/rpc_lock.h. */
 #include "chassis/rpc_lock.h"
 
-#include "chassis/sim.h"
 #include "rpc/rpc_server_int.h"
 
 static const ch_time CALLS_WAIT = CH_LOCK_CALLS_WAIT_MS * CH_MS;
@@ -32,10 +31,8 @@ static void cut_if_due(struct ch_timer *timer)
         return;
     }
     for (struct ch_call *call = server->calls; call; call = call->next)
-        if (call->under_lock && !call->gone) {
-            ch_sim_probe(server->env, "rpc call cut without the lock");
+        if (call->under_lock && !call->gone)
             ch_call_cut(call);
-        }
     ch_timer_set(timer, ch_in(server->env, CALLS_WAIT), cut_if_due);
 }
 

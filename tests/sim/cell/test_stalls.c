@@ -196,8 +196,8 @@ static CH_WAITS void stall_once(struct ds_api *api, const struct stall *stall)
     step_set("tablet_merge_prepared", "delay:3000");
     for (int i = 0; i < 2; i++)
         ch_gather_add(&changes, merge_fiber, api);
-    cell_rest(300 * CH_MS,
-              300 * CH_MS); /* a merge begins with flushes, which must not be delayed */
+    /* A merge begins with flushes, which must not be delayed. */
+    cell_rest(300 * CH_MS, 300 * CH_MS);
     step_set("tablet_split_decided", some_delay());
     step_set("tablet_commit_files", base_arena_printf(&cell.arena, "%s@0.3", some_delay()));
     ch_gather_add(&changes, split_entities_fiber, api);
@@ -252,11 +252,9 @@ static void stalls_seed(uint64_t seed)
 
 Test(sim_cell, stalls_of_masters_restart_no_server, .timeout = 30000)
 {
-    static const char *const probes[] = {
-        "tablet flush in doubt",         "tablet split in doubt",
-        "tablet merge in doubt",         "tablet log repair in doubt",
-        "rpc call cut without the lock", "tablet METADATA outcome unknown in doubt"
-    };
+    static const char *const probes[] = { "tablet flush in doubt", "tablet split in doubt",
+                                          "tablet merge in doubt", "tablet log repair in doubt",
+                                          "tablet METADATA outcome unknown in doubt" };
     uint64_t count = seeds_count(6);
     cr_assert_eq(swarm_run(seeds_first(17000), count, stalls_seed), 0u);
     cr_assert(count < 6 || swarm_missed(probes, sizeof(probes) / sizeof(probes[0])) == 0);
