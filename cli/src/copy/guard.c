@@ -18,7 +18,7 @@ enum {
     GROUPS_MAX = 1000000
 };
 
-/* The target's items in a family, a namespace or the like, and how many of them the source lacks. */
+/* The target's items in a family, a namespace or the like, and how many the source lacks. */
 struct group {
     uint64_t items, lost;
     UT_hash_handle hh;

@@ -144,7 +144,7 @@ struct moves {
     bool failed; /* perhaps a taker retires too, so the round ends */
 };
 
-/* The agent may take back the time that it has granted, so a wait for the lock looks at it again. */
+/* The agent may take back the time that it has granted, so a wait for the lock checks it anew. */
 static CH_WAITS bool may_move(struct tab_server *server)
 {
     while (server->lock && ch_now(server->env) < ch_server_finish_by(server->rpc)) {

@@ -108,10 +108,15 @@ Test(followers, can_be_turned_off)
 static CH_WAITS bool follower_scans(struct txn_client *by)
 {
     struct base_arena arena = { 0 };
-    struct txn_page page;
+    struct txn_scan scan = { .bulk = true };
+    struct txn_page page = { .more = true };
     uint64_t before = at_followers();
-    OK(txn_scan(by, "db", 0, &(struct txn_scan){ .bulk = true }, soon(), &arena, &page));
-    cr_assert_eq(page.count, 2U);
+    size_t count = 0;
+    for (; page.more; txn_scan_advance(&scan, &page)) { /* the table may end a page anywhere */
+        OK(txn_scan(by, "db", page.read_at, &scan, soon(), &arena, &page));
+        count += page.count;
+    }
+    cr_assert_eq(count, 2U);
     base_arena_free(&arena);
     return at_followers() > before;
 }

@@ -20,7 +20,7 @@ static CH_WAITS void bench_start(struct bench *bench)
 {
     struct tab_client_options options = { .target = "tablet" };
     struct con_log_options log = { .dir = "" };
-    *bench = (struct bench){ .env = env() };
+    *bench = (struct bench){ .env = env(), .server.replay.state = TXN__REPLAY_OVER };
     bench->tables = (struct txn__tables){ .env = bench->env,
                                           .client = tab_client_new(bench->env, &options),
                                           .data_name = BASE_BYTES_LIT("i/tables/txdata") };
