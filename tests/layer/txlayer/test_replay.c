@@ -229,6 +229,31 @@ Test(replay, a_leader_replays_commits_of_any_age_once)
     run(old_commits, SERVERS, FLAGS(SHORT_RETENTION));
 }
 
+static void slow_replay(void *arg)
+{
+    CH_FIBER_ENTRY();
+    world_take_horizons(world);
+    set("k=revived");
+    set("k=");
+    servers_stop(3 * CH_S);
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .stuck = "revived" });
+    cluster_recover();
+    servers_start();
+    rest(600 * CH_S);
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ 0 });
+    cr_assert_eq(replayed().commits, 2u);
+    rest(50 * CH_S);
+    cr_assert_eq(versions("k"), 2u);
+    rest(COLLECTED);
+    cr_assert_eq(versions("k"), 0u);
+}
+
+Test(replay, the_horizon_waits_for_its_late_writes_too)
+{
+    /* G9. A call of the replay that has failed may still arrive. */
+    run(slow_replay, 1, FLAGS("--shards=1", "--retention=60s"));
+}
+
 static void long_log(void *arg)
 {
     CH_FIBER_ENTRY();

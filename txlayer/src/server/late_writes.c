@@ -3,6 +3,8 @@
 
 #include <sys/param.h>
 
+#include "replay.h"
+
 enum {
     /* A write is taken to arrive within this time, or never. Its call has ended after five seconds.
      * A longer time would stop the collection in a cluster that only runs now and then. */
@@ -26,11 +28,12 @@ static void note(const struct txn__shard *shard, struct txn__ages *ages, uint64_
 
 /* The log records all commits up to the result as applied in this zone. A member's own knowledge of
  * what it has written does not count, because the next leader repeats what the log lacks. An
- * incomplete zone has no such timestamp, because its copy writes rows of any age. */
+ * incomplete zone has no such timestamp, because its copy writes rows of any age. So does the
+ * replay after a recovery. */
 static uint64_t logged_as_applied(struct txn__shard *shard)
 {
     const struct txn__zone *zone = txn__zone_find(&shard->logged, shard->zone);
-    if (!zone || !zone->complete)
+    if (!zone || !zone->complete || txn__replay_is_due(shard))
         return 0;
     if (zone->written >= shard->batched)
         return MAX(shard->closed, shard->newest);
