@@ -3,6 +3,7 @@
 const { spawn } = require('child_process');
 const { once } = require('events');
 const fs = require('fs');
+const { setTimeout: sleep } = require('timers/promises');
 const { assert, check, finish } = require('../check');
 const { OLD, versionOf, commandBy, expect, strata, upgrade, until, allRun, underLoad, loadBegin, loadEnd } = require('./cell');
 
@@ -67,6 +68,7 @@ async function releaseHarmsNoCluster() {
   await strata('index', 'load', file, ...source);
   await strata('index', 'delete', '2', ...source);
   await strata('delete', 'Item/2', '--yes', ...source);
+  await sleep(3000); // After the upgrade's elections, commit timestamps can be so far ahead of the clock.
   await byRelease(async () => {
     await strata('backup', 'clone', ...SOURCE, '--at', new Date().toISOString(), '--as', 'cloned');
     await strata('backup', 'restore', MIXED, ...SOURCE, '--as', 'restored', '--replace', '--yes');

@@ -199,6 +199,13 @@ story_damage() {
   done < <(LC_ALL=C grep -rlaP '\x57\xfb\x80\x8b\x24\x75\x47\xdb' --include='*.blk' "$STRATA_DIR/machines/m1") # LevelDB's magic
   damaged=1 recovers
   must grep -q 'is corrupt' "$dir/said"
+  step "damage in the snapshots of both masters"
+  must "$strata" down --kill
+  for file in "$STRATA_DIR"/machines/m1/{master,agent/tasks/blockmaster/0/log}/snapshot-*; do
+    printf 'damage' | must dd of="$file" bs=1 seek=$(($(stat -c %s "$file") / 2)) conv=notrunc status=none
+  done
+  shows 'a gap follows entry 0' recover cluster --dry-run
+  recovers
   step "damage in the blockserver's journal, which cuts the data table's commit log short"
   must "$strata" put Item/1 '{"mark": "Vq7Zx1"}'
   journals=$STRATA_DIR/machines/m1/agent/tasks/blockserver/0/journal
@@ -213,13 +220,7 @@ story_damage() {
   must grep -q 'commits of their logs to the data table again' "$dir/said"
   shows 'n: 2' gql 'SELECT COUNT(*) AS n FROM Item'
   shows 'are being deleted' check accept --yes
-  step "damage in the snapshots of both masters"
-  must "$strata" down --kill
-  for file in "$STRATA_DIR"/machines/m1/{master,agent/tasks/blockmaster/0/log}/snapshot-*; do
-    printf 'damage' | must dd of="$file" bs=1 seek=$(($(stat -c %s "$file") / 2)) conv=notrunc status=none
-  done
-  shows 'a gap follows entry 0' recover cluster --dry-run
-  recovers
+  verify
 }
 
 # run_on HOST: from now on "$strata" runs $program on that host.

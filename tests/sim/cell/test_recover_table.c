@@ -114,6 +114,17 @@ static bool is_in_logs(enum kind kind)
     return kind == JOURNAL || kind == COMMIT_LOG;
 }
 
+/* METADATA is flushed, so the new logs have mostly Datastore. */
+static CH_WAITS void tabletservers_restart(void)
+{
+    for (size_t i = 0; i < cell.program_count; i++)
+        if (base_bytes_starts_with(base_bytes_str(cell.programs[i]->name),
+                                   BASE_BYTES_LIT("tabletserver"))) {
+            ch_sim_stop_begin(cell.programs[i]->node);
+            cell_rest(5 * CH_S, 5 * CH_S);
+        }
+}
+
 static CH_WAITS void live(struct ds_api *api)
 {
     delete_a_database(api);
@@ -121,7 +132,7 @@ static CH_WAITS void live(struct ds_api *api)
         cell_shards_move();
     if (is_in_logs(story.kind)) {
         past_load.begin(api);
-        restart_the_tabletserver(); /* METADATA is flushed, so the new log has mostly Datastore */
+        tabletservers_restart();
     } else {
         cell_past_write(api);
     }
@@ -223,6 +234,8 @@ static CH_WAITS void damage(struct ds_api *api)
             sectors_choose("/blocks", BASE_BYTES_LIT("TLOG"));
         else
             sstables_choose(api);
+        if (story.sector_count == 0) /* all history files may have been collected */
+            accounts_write(api, JOURNAL_COMMITS);
     }
     power(false);
     struct ch_sim_node *disk = program_of("blockserver")->node;
