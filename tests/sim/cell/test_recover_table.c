@@ -363,10 +363,10 @@ static void run_with_whole_logs(uint64_t seed)
 
 Test(sim_cell, a_replay_repairs_a_damaged_table, .timeout = 30000)
 {
-    uint64_t count = seeds_count_all(2 * KINDS);
+    uint64_t count = seeds_count_all(8 * KINDS);
 
     cr_assert_eq(swarm_run(seeds_first(1), count, run_with_whole_logs), 0u);
-    cr_assert(seeds_first(1) != 1 || count < 2 * KINDS || swarm_missed(KIND_NAMES, KINDS) == 0);
+    cr_assert(seeds_first(1) != 1 || count < 8 * KINDS || swarm_missed(KIND_NAMES, KINDS) == 0);
 }
 
 /* The loss of history files takes tombstones from the table, but leaves its present state right.
