@@ -3,6 +3,7 @@
 
 #include "chassis/fault.h"
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "chassis/startup.h"
 #include "internal.h"
 #include "strata/tablet/v1/tablet.strata.h"
@@ -319,18 +320,26 @@ struct meta_cells {
     bool found;
 };
 
+/* A recovery may save only one of a row's two cells from a damaged file. Such a row counts as
+ * missing, so that it can be created again. */
 static CH_WAITS void read_meta_cells(struct tab_cursor *cursor, struct base_arena *arena,
                                      struct meta_cells *cells)
 {
     struct tab_cell_view cell;
+    bool has_value = false;
     *cells = (struct meta_cells){ 0 };
     while (tab_row_reader_next_cell(&cursor->reader, &cell)) {
+        has_value |= base_bytes_eq_str(cell.qualifier, "d");
         if (base_bytes_eq_str(cell.qualifier, "v"))
             cells->version = base_bytes_dup(arena, cell.value);
         else if (base_bytes_eq_str(cell.qualifier, "d"))
             cells->value = base_bytes_dup(arena, cell.value);
         else if (cell.value.len == 8)
             cells->rank = base_get_be64(cell.value.data);
+    }
+    if (cells->version.len > 0 && !has_value) {
+        ch_sim_probe(cursor->tablet->store->env, "tablet METADATA row is partial");
+        cells->version = BASE_BYTES_EMPTY;
     }
     cells->found = cells->version.len > 0;
 }

@@ -192,7 +192,7 @@ static CH_WAITS bool read_near(struct ds_api *api, struct base_arena *arena, enu
     struct reading reading = { how,
                                { KIND, how == BY_COLOR || how == COUNT_COLOR ? "color" : NULL,
                                  (int64_t)ch_random_below(api->env, COLORS),
-                                 .in_pieces = time_us > 0 } };
+                                 .in_pieces = time_us > 0 || cell.options.thresholds } };
 
     if (how == BY_REV || how == COUNT) {
         reading.asked.order[0].property = "rev";

@@ -30,7 +30,8 @@ static const char *const KIND_NAMES[KINDS] = { "journal", "commit log", "SSTable
 
 static struct story {
     enum kind kind;
-    bool truncates; /* the logs are short, so the past that a history file had may be lost */
+    bool truncates;    /* the logs are short, so the past that a history file had may be lost */
+    bool small_blocks; /* most seeds then draw SSTable blocks of a few cells */
     int64_t revs[ACCOUNTS]; /* 0: the account is deleted, or was never written */
     int64_t commits;
     struct sector {
@@ -306,7 +307,11 @@ static void run(void *arg)
         cell_machine_on(world.survivor);
     }
     OK(txn_replay_wait(cell_env(), api.naming[0], cell_name(0), recover_deadline(), &replayed));
-    MUST(story.truncates || (replayed.commits >= (uint64_t)story.commits && replayed.left_out == 0),
+    /* One log of three is not provably current if its shard has been idle for the retention. */
+    bool may_lag = world.machines > 1 && cell.options.history_s == SHORT_RETENTION_S;
+
+    MUST(story.truncates ||
+             (replayed.commits >= (uint64_t)story.commits && (may_lag || replayed.left_out == 0)),
          "%" PRIu64 " commits are replayed, and %" PRIu64 " left out", replayed.commits,
          replayed.left_out);
     if (replayed.left_out > 0)
@@ -334,6 +339,7 @@ static void world_run(uint64_t seed, bool sharded, int64_t retention_s, const ch
     cell_begin(seed, &(struct cell_options){ .machines = world.machines,
                                              .spread = sharded,
                                              .history_s = retention_s,
+                                             .thresholds = story.small_blocks,
                                              .limits = limits });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
     cell_end();
@@ -367,6 +373,23 @@ Test(sim_cell, a_replay_repairs_a_damaged_table, .timeout = 30000)
 
     cr_assert_eq(swarm_run(seeds_first(1), count, run_with_whole_logs), 0u);
     cr_assert(seeds_first(1) != 1 || count < 8 * KINDS || swarm_missed(KIND_NAMES, KINDS) == 0);
+}
+
+/* METADATA has many rows and small blocks, so the damage often ends in the middle of a row. */
+static void run_with_many_tablets(uint64_t seed)
+{
+    story = (struct story){ .kind = METADATA, .small_blocks = true };
+    world_run(seed, seed % 2, LONG_RETENTION_S,
+              (const char *const[]){ "--log-bytes=32MiB", "--tablet-split-bytes=32KiB",
+                                     "--memtable-bytes=8KiB", NULL });
+}
+
+Test(sim_cell, a_replay_follows_the_loss_of_half_a_row_of_metadata, .timeout = 30000)
+{
+    uint64_t count = seeds_count_all(12);
+
+    cr_assert_eq(swarm_run(seeds_first(1), count, run_with_many_tablets), 0u);
+    cr_assert(seeds_first(1) != 1 || count < 12 || swarm_reached("tablet METADATA row is partial"));
 }
 
 /* The loss of history files takes tombstones from the table, but leaves its present state right.
