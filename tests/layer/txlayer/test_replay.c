@@ -276,6 +276,29 @@ Test(replay, a_long_log_is_replayed_from_its_snapshot_on)
     run(long_log, 1, FLAGS("--shards=1"));
 }
 
+static void on_full_disks(void *arg)
+{
+    CH_FIBER_ENTRY();
+    set("k=1 c=1 b=1 a=1");
+    set("k= b=2");
+    log_fill('a');
+    servers_stop(3 * CH_S);
+    row_lose("a");
+    row_lose("k");
+    tablet_double_faults(world->tablet, &(struct tablet_double_faults){ .full = "no space" });
+    uint64_t before = tablet_double_counts(world->tablet).mutations;
+    cluster_recover();
+    servers_start();
+    SHOWS("a b c k", 0, "a=1 b=2 c=1 k=");
+    cr_assert_eq(versions("k"), 2u);
+    cr_assert_lt(tablet_double_counts(world->tablet).mutations - before, FILLER_COMMITS / 2u);
+}
+
+Test(replay, full_disks_get_only_the_cells_that_they_lack)
+{
+    run(on_full_disks, 1, FLAGS("--shards=1"));
+}
+
 static void still_running(void *arg)
 {
     CH_FIBER_ENTRY();

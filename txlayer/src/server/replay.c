@@ -79,20 +79,86 @@ static struct base_status term_check(const struct txn__shard *shard, uint64_t te
                                : base_status_make(BASE_UNAVAILABLE, "this member's term is over");
 }
 
-struct base_status txn__replay_flush(struct txn__replay_writer *writer)
+static CH_WAITS struct base_status cells_put(const struct txn__replay_writer *writer, size_t count,
+                                             bool reserve)
 {
     struct txn__shard *shard = writer->shard;
     ch_time deadline = ch_in(shard->env, TABLE_CALL_S * CH_S);
-    size_t count = writer->count;
-    writer->count = writer->bytes = 0;
     if (!count)
         return BASE_STATUS_OK;
     if (writer->term) {
         BASE_TRY(con_log_read_barrier(shard->log, deadline));
         BASE_TRY(term_check(shard, writer->term));
     }
-    /* These commits were acknowledged, so they may use the disks' reserve (A4). */
-    return txn__data_put(shard->tables, writer->cells, count, true, deadline);
+    return txn__data_put(shard->tables, writer->cells, count, reserve, deadline);
+}
+
+static int order_cells(const void *a, const void *b)
+{
+    const struct txn__cell_write *left = a;
+    const struct txn__cell_write *right = b;
+    return base_bytes_cmp(left->write->key, right->write->key);
+}
+
+/* Reads cells of one commit, and moves those that the table lacks to `*kept`, which it advances. */
+static CH_WAITS struct base_status commit_sift(struct txn__shard *shard,
+                                               struct txn__cell_write *cells, size_t count,
+                                               struct base_arena *arena,
+                                               struct txn__cell_write **kept)
+{
+    struct base_bytes *keys = BASE_NEW_ARRAY(arena, struct base_bytes, count);
+    struct txn__seen *seen = BASE_NEW_ARRAY(arena, struct txn__seen, count);
+    qsort(cells, count, sizeof(*cells), order_cells);
+    for (size_t i = 0; i < count; i++)
+        keys[i] = txn__full_key_in(arena, cells[i].database, cells[i].write->key);
+    for (size_t at = 0, got = 0; at < count; at += got)
+        BASE_TRY(txn__data_get(shard->tables, cells->timestamp, keys + at, count - at,
+                               TXN__MUTATE_BYTES_MAX, true, ch_in(shard->env, TABLE_CALL_S * CH_S),
+                               arena, seen + at, &got));
+    for (size_t i = 0; i < count; i++) {
+        const struct txn__logged_write *write = cells[i].write;
+        if (seen[i].timestamp != cells[i].timestamp || seen[i].found == write->is_delete ||
+            (seen[i].found && !base_bytes_eq(seen[i].value, write->value)))
+            *(*kept)++ = cells[i];
+    }
+    return BASE_STATUS_OK;
+}
+
+/* Leaves only those of the writer's `*count` cells that the table lacks. */
+static CH_WAITS struct base_status cells_sift(struct txn__replay_writer *writer, size_t *count)
+{
+    struct txn__cell_write *kept = writer->cells;
+    struct txn__cell_write *end = writer->cells + *count;
+    for (struct txn__cell_write *first = writer->cells, *next = first; first < end; first = next) {
+        struct base_arena arena = { 0 };
+        while (next < end && next->timestamp == first->timestamp &&
+               base_bytes_eq(next->database, first->database))
+            next++;
+        struct base_status status =
+            commit_sift(writer->shard, first, (size_t)(next - first), &arena, &kept);
+        base_arena_free(&arena);
+        BASE_TRY(status);
+    }
+    *count = (size_t)(kept - writer->cells);
+    return BASE_STATUS_OK;
+}
+
+/* These commits were acknowledged, so they may use the disks' reserve (A4). But the logs of all
+ * shards may not fit into it, and Datastore takes no deletes before the replay is over. So on full
+ * disks a replay that is due writes only what the table lacks, at the cost of a read for each
+ * commit. Nothing is collected meanwhile, so a tombstone that such a read finds stays. */
+struct base_status txn__replay_flush(struct txn__replay_writer *writer)
+{
+    size_t count = writer->count;
+    writer->count = writer->bytes = 0;
+    if (txn__replay_is_due(writer->shard)) {
+        struct base_status status = cells_put(writer, count, false);
+        if (!tab_is_refused(&status))
+            return status;
+        base_status_free(&status);
+        BASE_TRY(cells_sift(writer, &count));
+    }
+    return cells_put(writer, count, true);
 }
 
 struct base_status txn__replay_add(struct txn__replay_writer *writer, const struct txn__logged *txn)
