@@ -469,6 +469,33 @@ Test(replay, a_moved_row_is_left_out_if_its_next_owner_has_truncated_its_log)
         run(sharded_and_moved, SERVERS, FLAGS(SHORT_LOG));
 }
 
+/* The next owner is recovered last, so the first one may replay before it has reported. */
+static void moved_to_a_lost_log(void *arg)
+{
+    CH_FIBER_ENTRY();
+    delete_after_a_move();
+    set("a=1");
+    servers_stop(3 * CH_S);
+    row_lose("a");
+    row_lose("b");
+    if (lost_shards)
+        majority_lose(shard_number(1));
+    for (size_t i = 0; i < world->server_count; i++)
+        on_disk(i, shard_number(2), log_remove_main, NULL);
+    cluster_recover();
+    servers_start();
+    if (lost_shards)
+        shard_recover(shard_number(1));
+    shard_recover(shard_number(2));
+    SHOWS("a b", 0, "a=1 b=");
+}
+
+Test(replay, a_moved_row_is_left_out_if_its_next_owner_has_no_log)
+{
+    for (lost_shards = 0; lost_shards <= 2; lost_shards += 2)
+        run(moved_to_a_lost_log, SERVERS, FLAGS("--retention=3600s"));
+}
+
 /* ---- logs that may lack commits ---- */
 
 /* The first server's log has the row k, and does not know that it was applied. */

@@ -19,7 +19,8 @@ struct txn__replay_report {
     enum txn__replay_stage stage;
     /* It knows of so many shards. A recovered plan may lack one that only a map names. */
     uint32_t shard_count;
-    /* Its log has all its commits of sharded databases after this timestamp. */
+    /* Its log has all its commits of sharded databases after this timestamp. UINT64_MAX: it has
+     * no log. */
     uint64_t since;
     uint64_t commits;  /* that it has written to the table */
     uint64_t left_out; /* commits that were not safe to write (replayable.h) */

@@ -207,6 +207,25 @@ enum fate {
     FATE_LEFT_OUT, /* the table may lack it, but it could bring back a deleted row */
 };
 
+/* The `since` of a shard that has no log left. It reaches back to no commit. */
+#define SINCE_NO_LOG UINT64_MAX
+
+/* How far back another shard's log reaches, by the words of its members. A member that does not
+ * lead and names no limit has an empty log. */
+static uint64_t partner_since(const request_t *request, uint32_t shard)
+{
+    uint64_t since = 0;
+    bool has_log = false;
+    for (size_t i = 0; i < request->n_partners; i++) {
+        const txn__partner *partner = request->partners[i];
+        if (partner->shard != shard)
+            continue;
+        since = MAX(since, partner->since);
+        has_log |= partner->leads || partner->limit;
+    }
+    return has_log ? since : SINCE_NO_LOG;
+}
+
 static struct choice choice_make(const struct txn__shard *shard, const struct remains *remains,
                                  const request_t *request, const table_t *table)
 {
@@ -223,12 +242,10 @@ static struct choice choice_make(const struct txn__shard *shard, const struct re
     choice.limits.log_is_complete = txn__salvage_is_complete(
         salvage, &remains->survey, request->term_seen, choice.limits.collected_until);
     /* The shards that are recovered after this one have not announced their logs yet. */
-    for (size_t i = 0; i < request->n_partners && choice.after_cluster && reports; i++) {
-        const txn__partner *partner = request->partners[i];
-        if (partner->shard < TXN_PLAN_SHARDS_MAX &&
-            reports[partner->shard].stage == TXN__REPLAY_SILENT)
-            choice.limits.all_logs_since = MAX(choice.limits.all_logs_since, partner->since);
-    }
+    for (uint32_t i = 0; i < shard->server->shard_count && choice.after_cluster && reports; i++)
+        if (i != shard->index && reports[i].stage == TXN__REPLAY_SILENT)
+            choice.limits.all_logs_since =
+                MAX(choice.limits.all_logs_since, partner_since(request, i));
     return choice;
 }
 
@@ -249,8 +266,9 @@ static enum fate fate_of(const struct choice *choice, const struct txn__salvaged
 static struct txn__replay_report fates_count(const struct choice *choice,
                                              const struct txn__salvage *salvage, reply_t *reply)
 {
+    uint64_t since = salvage->agreed.mapped ? salvage->since : 0;
     struct txn__replay_report report = { .stage = TXN__REPLAY_DONE,
-                                         .since = salvage->agreed.mapped ? salvage->since : 0 };
+                                         .since = salvage->last ? since : SINCE_NO_LOG };
     uint64_t log_until = txn__salvage_safe_until(salvage);
     for (size_t i = 0; i < salvage->commit_count; i++) {
         const struct txn__salvaged *commit = &salvage->commits[i];
