@@ -13,7 +13,7 @@
 
 enum { CALL_S = 30, COPY_TRIES = 5, STOP_S = 60, POLL_MS = 100 };
 
-static struct ch_client *agent_client(struct cli *cli, const char *machine)
+static CH_WAITS struct ch_client *agent_client(struct cli *cli, const char *machine)
 {
     const char *host = cli_machine_find(cli, machine)->address;
 

@@ -4,8 +4,8 @@
 #include "server/store/horizons.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
-static struct base_status set_here(struct tab_server *server, struct tab_tablet *tablet,
-                                   struct ch_call *call, const void *message, void **reply)
+static CH_WAITS struct base_status set_here(struct tab_server *server, struct tab_tablet *tablet,
+                                            struct ch_call *call, const void *message, void **reply)
 {
     const Strata__Tablet__V1__SetHorizonRequest *request = message;
     struct base_arena *arena = ch_call_arena(call);
