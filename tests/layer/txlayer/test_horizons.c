@@ -234,7 +234,7 @@ static void restarted(void *arg)
 
 Test(horizons, a_restart_holds_the_horizon_back_for_five_minutes_but_not_the_floor)
 {
-    /* G9. A write of the earlier process may still be on its way. */
+    /* G9. A write of the earlier process may still be in flight. */
     run(restarted, 1, FLAGS(BRISK, "--shards=1", "--retention=1800s"));
 }
 

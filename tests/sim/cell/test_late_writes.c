@@ -18,7 +18,7 @@ enum {
 
 static struct {
     bool stuck;         /* the victim's writes get no answer */
-    struct tab_put put; /* the last of them, which is still on its way */
+    struct tab_put put; /* the last of them, which is still in flight */
     struct tab_put_cell cells[CELLS_MAX];
 } late;
 

@@ -1,4 +1,4 @@
-/* late_writes.h: keeps the horizon below the writes that may still be on their way to the data
+/* late_writes.h: keeps the horizon below the writes that may still be in flight to the data
  * table: README.md, invariant G9.
  *
  * A write whose call has failed, or whose sender no longer leads, can arrive after its repeat. If
