@@ -12,8 +12,7 @@
 
 /* As a table's name: tables, or changes of their schemas, may be missing altogether. */
 #define TAB_DAMAGE_METADATA "METADATA"
-#define TAB_DAMAGE_NAME "/%s/tablet/damage" /* the directory of the records; %s is the cell */
-#define TAB_KEPT_NAME "/%s/tablet/kept"     /* %s is the cell */
+#define TAB_KEPT_NAME "/%s/tablet/kept" /* %s is the cell */
 
 struct tab_damage {
     const char *id;               /* 16 hexadecimal digits */

@@ -9,6 +9,7 @@
 #include "chassis/rpc_client.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
+#define DIRECTORY "/%s/tablet/damage"
 enum { ID_DIGITS = 16, ASK_S = 5, PAUSE_MS = 200 };
 
 /* Only a leader with no recovery left to finish lists tablets. */
@@ -59,7 +60,7 @@ struct base_status tab_damage_list(struct ch_naming *naming, const char *cell, c
                                    struct base_arena *arena, struct tab_damage **list,
                                    size_t *count)
 {
-    const char *directory = base_arena_printf(arena, TAB_DAMAGE_NAME, cell);
+    const char *directory = base_arena_printf(arena, DIRECTORY, cell);
     struct ch_name_entry *nodes;
     size_t node_count;
     *count = 0;
@@ -86,8 +87,7 @@ struct base_status tab_damage_list(struct ch_naming *naming, const char *cell, c
 struct ch_name_watch *tab_damage_watch(struct ch_naming *naming, const char *cell)
 {
     struct base_arena arena = { 0 };
-    struct ch_name_watch *watch =
-        ch_name_watch(naming, base_arena_printf(&arena, TAB_DAMAGE_NAME, cell));
+    struct ch_name_watch *watch = ch_name_watch(naming, base_arena_printf(&arena, DIRECTORY, cell));
     base_arena_free(&arena);
     return watch;
 }
@@ -98,7 +98,7 @@ struct base_status tab_damage_clear(struct ch_naming *naming, const char *cell, 
     struct base_arena arena = { 0 };
     struct base_status status =
         strlen(id) == ID_DIGITS && strspn(id, "0123456789abcdef") == ID_DIGITS
-            ? ch_name_delete(naming, base_arena_printf(&arena, TAB_DAMAGE_NAME "/%s", cell, id),
+            ? ch_name_delete(naming, base_arena_printf(&arena, DIRECTORY "/%s", cell, id),
                              CH_NAME_ANY, deadline)
             : base_status_make(BASE_NOT_FOUND,
                                "the id of a damaged range has 16 hexadecimal digits");
@@ -129,7 +129,7 @@ struct base_status tab_damage_record(struct ch_naming *naming, const char *cell,
     out.start = ch_data_of(damage->start);
     out.end = ch_data_of(damage->end);
     struct base_bytes range = ch_proto_bytes(&arena, &out.base);
-    const char *path = base_arena_printf(&arena, TAB_DAMAGE_NAME "/%016" PRIx64, cell,
+    const char *path = base_arena_printf(&arena, DIRECTORY "/%016" PRIx64, cell,
                                          base_hash(range.data, range.len, 0));
     out.cause = ch_data_str(damage->cause);
     out.found_us = damage->found_us;

@@ -151,19 +151,6 @@ static CH_WAITS struct base_status inspect_shard(void *self, struct ch_call *cal
 
 /* ---- RecoverShard ---- */
 
-static CH_WAITS struct base_status damage_find(const struct txn__shard *shard,
-                                               struct base_arena *arena, bool *found)
-{
-    const struct txn__server *server = shard->server;
-    struct ch_name_entry *records = NULL;
-    size_t count = 0;
-    BASE_TRY(ch_name_list(server->holds.naming,
-                          base_arena_printf(arena, TAB_DAMAGE_NAME, server->cell),
-                          ch_in(shard->env, TABLE_CALL_S * CH_S), arena, &records, &count));
-    *found = count > 0;
-    return BASE_STATUS_OK;
-}
-
 /* The applier writes a chunk only when all before it are written, and in the order of timestamps.
  * So the table has every commit that is older than a chunk's worth of cells. That order does not
  * hold for sharded databases, and damage may have taken commits of any age. */
@@ -187,9 +174,12 @@ static CH_WAITS struct base_status table_read(struct txn__shard *shard,
     }
     table->newest = newest->count ? newest->at[0] : 0;
     /* The tabletmaster records all damage before it serves a row. So this follows the reads. */
-    bool damaged = false;
-    BASE_TRY(damage_find(shard, arena, &damaged));
-    if (newest->count == TXN__NEWEST_KEPT && !agreed->mapped && !damaged)
+    struct tab_damage *damages = NULL;
+    size_t damage_count = 0;
+    BASE_TRY(tab_damage_list(shard->server->holds.naming, shard->server->cell,
+                             ch_in(shard->env, TABLE_CALL_S * CH_S), arena, &damages,
+                             &damage_count));
+    if (newest->count == TXN__NEWEST_KEPT && !agreed->mapped && damage_count == 0)
         table->safe_until = newest->at[TXN__NEWEST_KEPT - 1] - 1;
     return BASE_STATUS_OK;
 }
