@@ -265,6 +265,29 @@ Test(verdict, a_damaged_file_and_an_unfinished_replay_are_critical_at_once)
     EXPECT("ill, file_damaged: replay_due+1 file_damaged");
 }
 
+Test(verdict, a_machine_with_only_one_kind_of_master_is_named)
+{
+    well_cell(3);
+    struct console__group groups[] = { shard, { "clustermaster", 1, 1, true } };
+    ProtobufCBinaryData clustermaster = ch_data_str("10.0.0.1:7000");
+    struct console_census *census = &seen.census;
+
+    seen.groups = groups;
+    seen.group_count = 2;
+    census->machines->masters = &clustermaster;
+    census->machines->n_masters = 1;
+    census->machines->machines[0]->address = ch_data_str("10.0.0.10");
+    census->machines->machines[1]->address = ch_data_str("10.0.0.1");
+    census->machines->machines[2]->address = ch_data_str("10.0.0.2");
+    census->tasks->tasks[1]->job = ch_data_str("blockmaster");
+    EXPECT(WELL);
+    census->tasks->tasks[1]->machine = ch_data_str("m2");
+    EXPECT(WELL " masters_apart masters_apart");
+    cr_assert(is(status->messages[0]->subject, "m1") && is(status->messages[1]->subject, "m2"));
+    seen.group_count = 1; /* A cluster whose state is in etcd cannot be recovered at all. */
+    EXPECT(WELL);
+}
+
 Test(verdict, a_last_replica_that_may_have_lagged_has_its_own_message)
 {
     well_cell(3);
