@@ -8,6 +8,8 @@
 /* ---- the groups of masters (masters.c) ---- */
 /* NULL: every master is a full member of its group. Else what is still missing. */
 const char *cli_masters_missing(struct cli *cli) CH_WAITS;
+/* The same for the clustermasters alone. */
+const char *cli_clustermasters_missing(struct cli *cli) CH_WAITS;
 /* Gives the clustermaster of a machine that leaves to another one, if there is one without. */
 struct base_status cli_master_replace(struct cli *cli, const char *name) CH_WAITS BASE_MUST_CHECK;
 

@@ -109,16 +109,26 @@ static size_t voters(const struct cli_group *view)
     return view->told && view->told->joint && count == view->count ? count - 1 : count;
 }
 
-const char *cli_masters_missing(struct cli *cli)
+const char *cli_clustermasters_missing(struct cli *cli)
 {
     struct cli_group view;
 
-    if (!*cli->cell.state && cli->cell.master_count > 1) {
-        clustermasters_view(cli, &view);
-        if (voters(&view) < view.count)
-            return base_arena_printf(&cli->arena, "clustermasters: %zu of %zu have joined",
-                                     voters(&view), view.count);
-    }
+    if (*cli->cell.state || cli->cell.master_count <= 1)
+        return NULL;
+    clustermasters_view(cli, &view);
+    if (voters(&view) >= view.count)
+        return NULL;
+    return base_arena_printf(&cli->arena, "clustermasters: %zu of %zu have joined", voters(&view),
+                             view.count);
+}
+
+const char *cli_masters_missing(struct cli *cli)
+{
+    const char *text = cli_clustermasters_missing(cli);
+    struct cli_group view;
+
+    if (text)
+        return text;
     if (base_status_drop(blockmasters_view(cli, &view)) != BASE_OK)
         return "the clustermaster";
     if (view.count > 1 && voters(&view) < view.count)

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "backup/schedule.h"
@@ -52,7 +53,7 @@ struct up {
     const struct cli_args *web_access; /* NULL: it has neither of CLI_WEB_ACCESS_FLAGS */
     unsigned choices;                  /* the conditions of job files that flags have chosen */
     bool founds;                       /* the cell is new, so it has no version to go back to */
-    bool grows;                        /* machines join a cell, or make a new one */
+    size_t machines_before;            /* how many the cell had; the new ones follow them */
 };
 
 static CH_WAITS bool tick(struct up *up)
@@ -99,7 +100,7 @@ static CH_WAITS struct base_status machines_plan(struct up *up)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "--machines %d: the cluster has %zu already, with its data on them",
                                 count, cli->cell.machine_count);
-    up->grows = cli->cell.machine_count < (size_t)count;
+    up->machines_before = cli->cell.machine_count;
     while (cli->cell.machine_count < (size_t)count) {
         struct clu_cluster_machine machine = machine_make(cli, next_index(cli));
 
@@ -137,7 +138,7 @@ static struct base_status masters_plan(struct up *up)
             return base_status_make(BASE_FAILED_PRECONDITION,
                                     "--state: the cluster's state is kept %s%s and cannot move",
                                     *cell->state ? "in " : "by its clustermasters", cell->state);
-        if (up->grows)
+        if (cell->machine_count > up->machines_before)
             masters_fill(cell, up->cli, count);
         return BASE_STATUS_OK;
     }
@@ -289,12 +290,12 @@ static CH_WAITS struct base_status sizes_write(struct up *up)
 }
 
 /* A machine that cannot be started does not keep the others from serving. */
-static CH_WAITS struct base_status machines_start(struct up *up)
+static CH_WAITS struct base_status machines_start(struct up *up, size_t from, size_t to)
 {
     struct cli *cli = up->cli;
     struct base_status first = BASE_STATUS_OK;
 
-    for (size_t i = 0; i < cli->cell.machine_count; i++) {
+    for (size_t i = from; i < to; i++) {
         const struct clu_cluster_machine *machine = &cli->cell.machines[i];
         bool ran = cli_init_alive(cli, machine->name);
         struct base_status status = cli_start_machine(&up->start, machine);
@@ -310,7 +311,9 @@ static CH_WAITS struct base_status machines_start(struct up *up)
     return first;
 }
 
-static CH_WAITS struct base_status machines_wait(struct up *up)
+/* Waits until `count` machines are up. A blockmaster prefers only the clustermasters that have
+ * joined, so a growing cell with other machines to choose from waits for those too. */
+static CH_WAITS struct base_status machines_wait(struct up *up, size_t count)
 {
     struct cli *cli = up->cli;
     const char *text;
@@ -326,14 +329,32 @@ static CH_WAITS struct base_status machines_wait(struct up *up)
         }
         for (size_t i = 0; !text && i < reply->n_machines; i++)
             ready += reply->machines[i]->up && reply->machines[i]->heard_ms_ago >= 0;
-        if (ready >= cli->cell.machine_count)
-            return BASE_STATUS_OK;
+        if (!text && ready < count)
+            text = base_arena_printf(&cli->arena, "machines: %zu of %zu are up", ready, count);
+        if (!text && cli->cell.machine_count > MAX(up->machines_before, cli->cell.master_count))
+            text = cli_clustermasters_missing(cli);
         if (!text)
-            text = base_arena_printf(&cli->arena, "machines: %zu of %zu are up", ready,
-                                     cli->cell.machine_count);
+            return BASE_STATUS_OK;
         BASE_TRY(cli_start_waits(&up->start, text));
     } while (tick(up));
     return cli_start_timeout(&up->start, text);
+}
+
+/* A blockmaster that waits for a machine takes the first one that comes. So if a new machine gets a
+ * clustermaster, the new machines without one start later. */
+static CH_WAITS struct base_status machines_run(struct up *up)
+{
+    size_t all = up->cli->cell.machine_count, first = all;
+
+    for (size_t i = up->machines_before; i < all; i++)
+        if (cli_has_master(up->cli, up->cli->cell.machines[i].name))
+            first = i + 1;
+    BASE_TRY(machines_start(up, 0, first));
+    BASE_TRY(machines_wait(up, first));
+    if (first == all)
+        return BASE_STATUS_OK;
+    BASE_TRY(machines_start(up, first, all));
+    return machines_wait(up, all);
 }
 
 /* ---- jobs ---- */
@@ -452,9 +473,7 @@ static CH_WAITS struct base_status up_steps(struct up *up)
     if (!base_failed(status))
         status = sizes_write(up);
     if (!base_failed(status))
-        status = machines_start(up);
-    if (!base_failed(status))
-        status = machines_wait(up);
+        status = machines_run(up);
     if (up->ports_lock)
         ch_file_close(up->ports_lock);
     up->ports_lock = NULL;
