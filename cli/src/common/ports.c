@@ -16,6 +16,9 @@
 enum { LOCK_MS = 10000, LOOK_MS = 20, TRIES = 50 };
 /* Below the ports that the kernel hands out by itself: any new connection may take one of those. */
 enum { ANY_FIRST = 10000, ANY_COUNT = 7000 };
+/* Browsers and JavaScript's fetch do not connect to the bad ports of the Fetch standard, so the
+ * console and REST would be unreachable there. This is the only one in the range above. */
+enum { FETCH_BAD_PORT = 10080 };
 /* The agents of a secured cluster also take the ports on both sides of the clustermaster's. */
 enum { ANY_STEP = 3 };
 enum { RECORD_BYTES = 6 }; /* The record of the last port is five digits and a newline. */
@@ -101,7 +104,8 @@ int cli_port_any(const char *host, struct ch_file *lock)
 
     for (int tries = 0; tries < TRIES && err == EADDRINUSE; tries++) {
         port = port_next(lock);
-        err = bind_try(host, port);
+        if (port != FETCH_BAD_PORT)
+            err = bind_try(host, port);
     }
     return err ? 0 : port;
 }

@@ -39,6 +39,12 @@ choose
 ((ports[3] < 10200)) || fail "the ports did not begin again at the end of their range: ${ports[*]}"
 expect_turns "at the end of the range"
 
+# Browsers and JavaScript's fetch refuse port 10080, so neither the console nor REST would work there.
+echo 10074 >"$record"
+choose
+[[ ${ports[3]} -gt 10080 && " ${ports[*]} " != *' 10080 '* ]] || fail "port 10080 was not skipped: ${ports[*]}"
+expect_turns "around port 10080"
+
 # The directory is shared, so the file may be somebody else's.
 echo 'not a port' >"$record"
 choose
