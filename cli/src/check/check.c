@@ -254,14 +254,15 @@ static CH_WAITS void check_databases(struct checking *c, const struct txn_listin
         if (all_listed || is_listed(listing, database))
             note_failure(c, database, check_database(c, database));
         else
-            cli_found_unchecked(&c->findings, database, "its shard has no leader that answers");
+            cli_found_unchecked(&c->findings, database, "its shard did not list its databases");
     }
-    /* Such a shard may have databases whose rows are only in its log. */
+    /* Such a shard may have databases whose rows are only in its log. It may well have a leader,
+     * because a list waits until the data table has all commits. */
     for (size_t i = 0; i < listing->skipped_count && !(c->options->database && c->database_count);
          i++)
         cli_found_unchecked(
             &c->findings, NULL,
-            base_arena_printf(&c->cli->arena, "the databases of shard %u (%s). See `strata shards`",
+            base_arena_printf(&c->cli->arena, "the databases of shard %u (%s). See `strata status`",
                               listing->skipped[i].shard, listing->skipped[i].reason));
 }
 
