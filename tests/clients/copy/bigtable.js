@@ -58,7 +58,8 @@ async function catchingUp(from, to) {
   await from.call('CreateTable', { parent: instanceOf('busy'), tableId: 'events', table: { columnFamilies, changeStreamConfig } });
   await mutate(from, events, range(3000).map(i => [rowKey(i), setCell('cf', 'a', 'first')]));
   await check('a copy that is killed twice under a writer resumes, and follows the change stream across a split', async () => {
-    const stop = writer(i => mutate(from, events, [[rowKey(i * 37 % 4000), setCell('cf', 'b', `${i}`), add('sum', 1)], [rowKey(i * 7 % 3000), DELETE]]));
+    // However fast the writer is, it deletes only every third row, because the copy stops if the source loses half of them.
+    const stop = writer(i => mutate(from, events, [[rowKey(i * 37 % 4000), setCell('cf', 'b', `${i}`), add('sum', 1)], [rowKey(i * 21 % 3000), DELETE]]));
     await killAfterSaves(copy.begin('--rate', '100'), 3);
     assert.match(await killAfterSaves(copy.begin('--rate', '100'), 3), /resuming from/);
     const following = copy.begin('--follow');
