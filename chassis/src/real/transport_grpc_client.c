@@ -50,6 +50,8 @@ struct ch_tchannel {
     struct ch_tcall *calls;
     size_t bytes_max;
     grpc_connectivity_state state;
+    struct ch_timer idle;
+    ch_time used_at;       /* when a call last left it */
     bool outdated;         /* its connection may have a key that is being replaced */
     ch_time refused_until; /* before then, a refusal of the caller's key does not outdate it */
     bool outside, tls, barred, freed, watch_gone;
@@ -122,7 +124,7 @@ static void channel_create(struct ch_tchannel *channel)
         ch__grpc_timeout_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, CONNECT_MS),
         ch__grpc_arg(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, BACKOFF_MAX_MS),
         ch__grpc_arg(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, RESOLVE_MS),
-        ch__grpc_arg(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, IDLE_MS),
+        ch__grpc_arg(GRPC_ARG_CLIENT_IDLE_TIMEOUT_MS, INT32_MAX), /* never: see idle_check */
         /* Other gRPC servers close a connection that pings so often. */
         channel->outside ? ch__grpc_arg(GRPC_ARG_KEEPALIVE_TIME_MS, INT32_MAX)
                          : ch__grpc_timeout_arg(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
@@ -224,6 +226,7 @@ struct ch_tchannel *ch__grpc_channel_new_proxied(struct ch_env *env, const char 
 void ch__grpc_channel_free(struct ch_tchannel *channel)
 {
     channel->freed = true;
+    ch_timer_clear(&channel->idle);
     if (channel->prev)
         channel->prev->next = channel->next;
     else
@@ -362,10 +365,29 @@ static bool is_barred(const struct ch_tchannel *channel, const char *path)
            strcmp(path, "/grpc.health.v1.Health/Check") != 0;    /* before either */
 }
 
+/* ---- idle connections ---- */
+
+/* gRPC's own idle timeout runs on another thread. A call that begins at that moment can find the
+ * channel without a picker, which crashes the process (gRPC's pull request 36167). So this thread,
+ * which also begins all calls, closes the connection. */
+static void idle_check(struct ch_timer *timer)
+{
+    struct ch_tchannel *channel = (void *)((char *)timer - offsetof(struct ch_tchannel, idle));
+    BASE_ASSERT(!channel->freed);
+    ch_time now = ch_now(channel->grpc->env);
+    ch_time due = (channel->calls ? now : channel->used_at) + IDLE_MS * CH_MS;
+    if (due > now)
+        ch_timer_set(timer, due, idle_check);
+    else
+        channel_renew(channel);
+}
+
 /* ---- calls ---- */
 
 static void channel_enter(struct ch_tchannel *channel, struct ch_tcall *call)
 {
+    if (!channel->idle.pos && !channel->freed)
+        ch_timer_set(&channel->idle, ch_in(channel->grpc->env, IDLE_MS * CH_MS), idle_check);
     call->channel = channel;
     call->channel_next = channel->calls;
     if (channel->calls)
@@ -382,6 +404,7 @@ void ch__grpc_channel_leave(struct ch_tcall *call)
         channel->calls = call->channel_next;
     if (call->channel_next)
         call->channel_next->channel_prev = call->channel_prev;
+    channel->used_at = ch_now(channel->grpc->env);
     channel_end_if_unused(channel);
 }
 

@@ -18,6 +18,7 @@ if(TARGET chassis)
                 DEPS chassis proto_echo proto_health proto_reflection proto_strata_chassis PkgConfig::GRPC PkgConfig::NGHTTP2 PkgConfig::OPENSSL PRIVATE_OF chassis TIMEOUT 300
                 SLOW_CASES ${slow_${part}})
   endforeach()
+  strata_test(test_rpc_idle SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_rpc_idle.c ${rpc_echo} DEPS chassis proto_echo PRIVATE_OF chassis TIMEOUT 300 SLOW)
   strata_test(test_admission SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_admission.c DEPS chassis PRIVATE_OF chassis)
   strata_test(test_budget SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_budget.c DEPS chassis PRIVATE_OF chassis)
   strata_test(test_combine SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_combine.c
