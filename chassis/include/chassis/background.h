@@ -12,13 +12,14 @@
  *         ch_background_rest(began, 1);
  *     }
  *
- * Steps have a minimum and rests a maximum, so the work ends under any load. In other fibers, the
- * last two functions change nothing. */
+ * Steps have a minimum and rests a maximum, so the work ends under any load. In other fibers,
+ * ch_background_rows and ch_background_rest change nothing. */
 #ifndef CHASSIS_BACKGROUND_H
 #define CHASSIS_BACKGROUND_H
 
 #include <stddef.h>
 
+#include "chassis/env.h"
 #include "chassis/wait.h"
 
 /* Gives the running fiber a context (context.h) that marks its work and its calls. */
@@ -28,5 +29,7 @@ size_t ch_background_rows(size_t most);
 /* Ends a step. `workers`: the fibers that take such steps side by side, or 0 for work that has
  * its own pauses. */
 void ch_background_rest(ch_time began, size_t workers) CH_WAITS;
+/* The client load of this process alone, for work that has a pace of its own. */
+uint32_t ch_background_load(struct ch_env *env);
 
 #endif

@@ -58,17 +58,21 @@ void ch__client_load_heard(uint32_t percent)
     work->load_until = ch_in(ch_fiber_env(), HEARD_MS * CH_MS);
 }
 
+uint32_t ch_background_load(struct ch_env *env)
+{
+    const struct ch__client_load *own = load_at(env, ch_now(env) / CH_MS);
+    uint32_t percent = MAX(own->before, own->busy) * FULL_LOAD / PERIOD_MS;
+    return env->background_yield ? howmany(percent * (uint32_t)*env->background_yield, FULL_LOAD)
+                                 : percent;
+}
+
 uint32_t ch__client_load(struct ch_env *env)
 {
     const struct ch_background *work = current();
     if (!work)
         return 0;
-    ch_time now = ch_now(env);
-    const struct ch__client_load *own = load_at(env, now / CH_MS);
-    uint32_t percent = MAX(own->before, own->busy) * FULL_LOAD / PERIOD_MS;
-    if (env->background_yield)
-        percent = howmany(percent * (uint32_t)*env->background_yield, FULL_LOAD);
-    return now < work->load_until ? MAX(percent, work->load) : percent;
+    uint32_t percent = ch_background_load(env);
+    return ch_now(env) < work->load_until ? MAX(percent, work->load) : percent;
 }
 
 /* ---- the work ---- */

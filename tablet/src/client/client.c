@@ -13,9 +13,11 @@
 #include "chassis/trace.h"
 #include "tablet/client_chunks.h"
 #include "tablet/drop.h"
+#include "tablet/split.h"
 #include "chassis/rpc_client.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "google/bigtable/v2/bigtable.strata.h"
+#include "strata/tablet/v1/tablet.strata.h"
 #include "client_int.h"
 
 enum { BACKOFF_MS_MIN = 10, BACKOFF_MS_MAX = 500 };
@@ -510,6 +512,23 @@ struct base_status tab_drop_prefix(struct tab_client *client, struct base_bytes 
     request.row_key_prefix = ch_data_of(prefix);
     struct base_status status =
         call(client, ADMIN_METHOD(DROP_ROW_RANGE), NULL, &request, true, deadline, &arena, &reply);
+    base_arena_free(&arena);
+    return status;
+}
+
+struct base_status tab_split_at(struct tab_client *client, struct base_bytes table,
+                                struct base_bytes row, ch_time deadline)
+{
+    const struct ch_method *methods = strata__tablet__v1__tabletmaster__service.methods;
+    Strata__Tablet__V1__SplitTabletRequest request = STRATA__TABLET__V1__SPLIT_TABLET_REQUEST__INIT;
+    struct base_arena arena = { 0 };
+    void *reply;
+    BASE_ASSERT(row.len > 0); /* An empty row would ask for a split in the middle. */
+    request.table = ch_data_of(table);
+    request.row = ch_data_of(row);
+    struct base_status status =
+        call(client, &methods[STRATA__TABLET__V1__TABLETMASTER__SPLIT_TABLET], NULL, &request, true,
+             deadline, &arena, &reply);
     base_arena_free(&arena);
     return status;
 }

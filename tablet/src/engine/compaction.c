@@ -4,11 +4,12 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "base/heap.h"
+#include "metadata/metadata_key.h"
 
+/* A file, or all files of a sublevel. */
 struct sized {
     uint64_t bytes;
-    size_t index;
+    size_t index; /* of its first file */
     uint32_t group;
     bool closed;
 };
@@ -25,10 +26,25 @@ static int by_size(const void *a, const void *b)
     return x->index < y->index ? -1 : x->index > y->index;
 }
 
-static int by_index(const void *a, const void *b)
+static bool are_together(const struct tab_pick_file *files, size_t a, size_t b)
 {
-    size_t x = *(const size_t *)a, y = *(const size_t *)b;
-    return x < y ? -1 : x > y;
+    return a == b || (files[a].sublevel && files[a].sublevel == files[b].sublevel);
+}
+
+/* Sums up the sublevel that begins with files[at]. False: the file is history, or has joined an
+ * earlier one. */
+static bool size_up(const struct tab_pick_file *files, size_t count, size_t at, struct sized *sized)
+{
+    *sized = (struct sized){ files[at].bytes, at, files[at].group, files[at].closed };
+    for (size_t i = 0; files[at].sublevel && i < count; i++) {
+        if (i == at || !are_together(files, i, at))
+            continue;
+        if (i < at)
+            return false;
+        sized->bytes += files[i].bytes;
+        sized->closed |= files[i].closed;
+    }
+    return !files[at].history;
 }
 
 static bool many_deletions(const struct tab_pick_file *files, size_t count)
@@ -66,43 +82,50 @@ static size_t pick_in_group(const struct sized *sorted, size_t count, size_t *fi
     return count > TAB_PICK_FILES_MAX ? count - TAB_PICK_FILES_MAX + 1 : 0;
 }
 
-static struct tab_pick take(const struct sized *sorted, size_t first, size_t length, size_t count,
-                            size_t *picked)
+/* Lists the files of these sublevels, and returns their number. */
+static size_t list_files(const struct tab_pick_file *files, size_t count, const struct sized *taken,
+                         size_t length, size_t *picked)
 {
-    for (size_t i = 0; i < length; i++)
-        picked[i] = sorted[first + i].index;
-    qsort(picked, length, sizeof(*picked), by_index);
-    return (struct tab_pick){ length, length == count };
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++)
+        for (size_t t = 0; t < length; t++)
+            if (are_together(files, i, taken[t].index))
+                picked[found++] = i;
+    return found;
+}
+
+/* Returns how many of the sorted sublevels to merge, from *from on. */
+static size_t pick_deepest(const struct sized *sorted, size_t count, size_t *from)
+{
+    size_t picked = 0;
+    for (size_t first = 0, end = 0, deepest = 0; first < count; first = end) {
+        while (end < count && sorted[end].group == sorted[first].group)
+            end++;
+        size_t start, length = pick_in_group(sorted + first, end - first, &start);
+        if (length && end - first > deepest) {
+            deepest = end - first;
+            *from = first + start;
+            picked = length;
+        }
+    }
+    return picked;
 }
 
 struct tab_pick tab_compaction_pick(const struct tab_pick_file *files, size_t count,
                                     enum tab_pick_mode mode, size_t *picked)
 {
-    struct tab_pick pick = { 0 };
+    struct sized sorted[TAB_FILES_MAX];
+    size_t sublevels = 0, from = 0;
     bool major = mode == TAB_PICK_MAJOR || many_deletions(files, count);
-    size_t all = count;
-    for (size_t i = 0; i < all; i++)
-        count -= files[i].history;
-    if (count == 0 || (mode == TAB_PICK_LAZY && !major && count < TAB_PICK_FILES_MAX))
-        return pick;
-    struct sized *sorted = base_malloc(count * sizeof(*sorted));
-    for (size_t i = 0, at = 0; i < all; i++)
-        if (!files[i].history)
-            sorted[at++] = (struct sized){ files[i].bytes, i, files[i].group, files[i].closed };
-    qsort(sorted, count, sizeof(*sorted), by_size);
-    if (major)
-        pick = take(sorted, 0, count, count, picked);
-    for (size_t first = 0, end = 0, deepest = 0; first < count && !pick.major; first = end) {
-        while (end < count && sorted[end].group == sorted[first].group)
-            end++;
-        size_t from, length = pick_in_group(sorted + first, end - first, &from);
-        if (length && end - first > deepest) {
-            deepest = end - first;
-            pick = take(sorted, first + from, length, count, picked);
-        }
-    }
-    free(sorted);
-    return pick;
+    BASE_ASSERT(count <= TAB_FILES_MAX);
+    for (size_t i = 0; i < count; i++)
+        sublevels += size_up(files, count, i, &sorted[sublevels]);
+    if (sublevels == 0 || (mode == TAB_PICK_LAZY && !major && sublevels < TAB_PICK_FILES_MAX))
+        return (struct tab_pick){ 0 };
+    qsort(sorted, sublevels, sizeof(*sorted), by_size);
+    size_t length = major ? sublevels : pick_deepest(sorted, sublevels, &from);
+    return (struct tab_pick){ list_files(files, count, sorted + from, length, picked),
+                              length == sublevels };
 }
 
 /* Adds the group of files[at], unless an earlier file is of it. */
@@ -110,17 +133,22 @@ static void add_group(struct tab_shape *shape, const struct tab_pick_file *files
                       size_t at)
 {
     uint64_t largest = 0;
-    size_t depth = 0;
+    size_t depth = 0, in_group = 0;
     for (size_t i = 0; i < count; i++) {
+        struct sized sublevel;
         if (files[i].group != files[at].group)
             continue;
         if (i < at)
             return;
-        largest = MAX(largest, files[i].bytes);
+        in_group++;
+        if (!size_up(files, count, i, &sublevel))
+            continue;
+        largest = MAX(largest, sublevel.bytes);
         depth++;
     }
     shape->base_bytes += largest;
     shape->depth = MAX(shape->depth, depth);
+    shape->files = MAX(shape->files, in_group);
 }
 
 struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t count)
@@ -132,8 +160,10 @@ struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t 
         else
             add_group(&shape, files, count, i);
         shape.bytes += files[i].bytes + files[i].foreign;
+        shape.upper_bytes += files[i].bytes;
     }
     shape.base_bytes += shape.history_bytes;
+    shape.upper_bytes -= shape.base_bytes;
     return shape;
 }
 

@@ -1,5 +1,6 @@
 /* compaction.h: which files to merge (size-tiered; Bigtable 5.4). Pure functions of the files'
- * sizes and counts. tidy.h picks files for their garbage. */
+ * sizes and counts. A sublevel (sublevels.h) counts as one file of the same size, and is merged
+ * whole. tidy.h picks files for their garbage. */
 #ifndef TAB_COMPACTION_H
 #define TAB_COMPACTION_H
 
@@ -13,6 +14,7 @@ struct tab_pick_file {
     uint32_t group;                     /* of locality */
     bool closed;                        /* it is left to expire (tidy.h) */
     bool history;                       /* it is left to history.h, and adds no depth */
+    uint8_t sublevel;                   /* as in struct tab_sublevels */
 };
 struct tab_pick {
     size_t count; /* 0: nothing to do */
@@ -41,9 +43,11 @@ struct tab_pick tab_compaction_pick(const struct tab_pick_file *files, size_t co
 
 /* All files of a tablet together. */
 struct tab_shape {
-    size_t depth; /* files of the group that has the most: a scan reads so many side by side */
+    size_t depth; /* sublevels of the group that has the most: a scan reads so many side by side */
+    size_t files; /* of the group that has the most */
     uint64_t bytes;
-    uint64_t base_bytes; /* own rows in each group's largest file; the others may replace these */
+    uint64_t base_bytes;    /* own rows in each group's largest sublevel; others may replace them */
+    uint64_t upper_bytes;   /* own rows in those others */
     uint64_t history_bytes; /* own rows in history files; they count as base_bytes too */
 };
 struct tab_shape tab_compaction_shape(const struct tab_pick_file *files, size_t count);

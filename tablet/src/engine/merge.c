@@ -2,7 +2,9 @@
  * the least key, `second` the one with the least key of the others. While best's next key is below
  * second's, a step costs one comparison.
  * Two sources never hold the same key with different values, because a key ends in its sequence
- * number. After a recovery they may hold the same entry, which is shown once. */
+ * number. After a recovery they may hold the same entry, which is shown once.
+ * A source that begins behind the sought key stays *unopened*. It stands in the heap with its lower
+ * bound, and is read when that has become the least key. So `best` is never unopened. */
 #include "sstable/iter.h"
 
 #include <stdlib.h>
@@ -11,6 +13,11 @@
 #include "sstable/block.h"
 #include "sstable/key_step.h"
 
+struct before {
+    struct base_buf key;
+    bool is_bound; /* The source was not read, and its last entry is somewhere before this key. */
+};
+
 struct tab_merge {
     size_t count;
     struct tab_iter **heap; /* lies behind `sources` */
@@ -18,12 +25,12 @@ struct tab_merge {
     struct tab_iter *best, *second;
     size_t common; /* the length of their keys' common prefix; SIZE_MAX: not known */
     uint64_t moves;
-    bool failed;
+    bool failed, deferred;
     bool twice; /* both have the same key */
     /* What tab_merge_before has found in each source; empty: nothing. A source that has no part in
      * a row is not sought for it, so a backward step makes no more seeks with more sources. */
-    struct base_buf *before;
-    const struct base_buf *greatest; /* of them; NULL: they tell nothing about the next search */
+    struct before *before;
+    const struct before *greatest; /* of them; NULL: they tell nothing about the next search */
     struct tab_iter *sources[];
 };
 
@@ -44,7 +51,7 @@ void tab_merge_free(struct tab_merge *merge)
     for (size_t i = 0; i < merge->count; i++)
         tab_iter_free(merge->sources[i]);
     for (size_t i = 0; merge->before && i < merge->count; i++)
-        base_buf_free(&merge->before[i]);
+        base_buf_free(&merge->before[i].key);
     free(merge->before);
     free(merge);
 }
@@ -77,7 +84,7 @@ static void take_top(struct tab_merge *merge)
 }
 
 /* Builds the heap, after any of the sources have moved. */
-static void choose(struct tab_merge *merge)
+static void build_heap(struct tab_merge *merge)
 {
     merge->heap_count = 0;
     for (size_t i = 0; i < merge->count; i++) {
@@ -91,10 +98,41 @@ static void choose(struct tab_merge *merge)
     take_top(merge);
 }
 
+static CH_WAITS void open_best(struct tab_merge *merge)
+{
+    while (merge->best && merge->best->unopened) {
+        merge->best->unopened = false;
+        tab_iter_seek(merge->best, merge->best->lowest);
+        build_heap(merge);
+    }
+}
+
+static CH_WAITS void choose(struct tab_merge *merge)
+{
+    build_heap(merge);
+    open_best(merge);
+}
+
+static CH_WAITS void seek_source(struct tab_merge *merge, struct tab_iter *source,
+                                 struct base_bytes key)
+{
+    bool bounded = source->lowest.len > 0;
+    source->unopened = bounded && base_bytes_cmp(key, source->lowest) < 0;
+    if (source->unopened) {
+        source->valid = true;
+        source->key = source->lowest;
+        merge->deferred = true;
+    } else if (bounded && base_bytes_cmp(key, source->highest) >= 0) {
+        source->valid = false;
+    } else {
+        tab_iter_seek(source, key);
+    }
+}
+
 void tab_merge_seek(struct tab_merge *merge, struct base_bytes key)
 {
     for (size_t i = 0; i < merge->count; i++)
-        tab_iter_seek(merge->sources[i], key);
+        seek_source(merge, merge->sources[i], key);
     merge->moves++;
     choose(merge);
 }
@@ -131,6 +169,7 @@ const struct tab_iter *tab_merge_next(struct tab_merge *merge)
     } else if (merge->second && best->shared <= merge->common && !stays_best(merge)) {
         sift_down(merge, 0);
         take_top(merge);
+        open_best(merge);
     }
     return merge->failed ? NULL : merge->best;
 }
@@ -144,7 +183,7 @@ void tab_merge_advance(struct tab_merge *merge, struct base_bytes key)
             tab_merge_next(merge);
         } else {
             merge->moves++;
-            tab_iter_seek(merge->best, key);
+            seek_source(merge, merge->best, key);
             choose(merge);
         }
     }
@@ -160,8 +199,9 @@ void tab_merge_skip(struct tab_merge *merge, struct base_bytes key, uint64_t seq
     for (size_t i = 0; i < merge->count; i++) {
         struct tab_iter *source = merge->sources[i];
         bool all_older = source->seq_max < seq;
-        if (!stands_before(source, key) || tab_key_seq(source->key) >= seq ||
-            !(all_older || source->ops->skip_older))
+        bool stands_at_older = source->valid && !source->unopened && tab_key_seq(source->key) < seq;
+        if (!stands_before(source, key) ||
+            !(all_older || (stands_at_older && source->ops->skip_older)))
             continue;
         merge->moves++;
         if (!all_older)
@@ -169,7 +209,7 @@ void tab_merge_skip(struct tab_merge *merge, struct base_bytes key, uint64_t seq
         if (!all_older && stands_before(source, key))
             continue;
         if (key.len)
-            tab_iter_seek(source, key);
+            seek_source(merge, source, key);
         else
             source->valid = false;
     }
@@ -188,9 +228,46 @@ const struct tab_iter *tab_merge_at(const struct tab_merge *merge)
     return merge->failed ? NULL : merge->best;
 }
 
-static bool is_less(const struct base_buf *found, struct base_bytes key)
+static bool is_less(const struct before *found, struct base_bytes key)
 {
-    return base_bytes_cmp(base_buf_bytes(found), key) < 0;
+    return base_bytes_cmp(base_buf_bytes(&found->key), key) < 0;
+}
+
+/* Finds the source's last key before `key`, or with NULL its last of all. Unless it `must_open`, it
+ * gives the upper bound of a source that ends before the key. */
+static CH_WAITS void find_before(struct tab_merge *merge, size_t at, const struct base_bytes *key,
+                                 bool must_open)
+{
+    struct tab_iter *source = merge->sources[at];
+    bool bounded = source->lowest.len > 0;
+    source->unopened = bounded && !must_open && (!key || base_bytes_cmp(source->highest, *key) < 0);
+    if (source->unopened) {
+        source->valid = true;
+        source->key = source->highest;
+        merge->deferred = true;
+    } else if (!key) {
+        tab_iter_seek_last(source);
+    } else if (bounded && base_bytes_cmp(*key, source->lowest) <= 0) {
+        source->valid = false;
+    } else {
+        tab_iter_seek_before(source, *key);
+    }
+    merge->failed |= base_failed(source->status);
+    merge->before[at].is_bound = source->unopened;
+    base_buf_set(&merge->before[at].key, source->valid ? source->key : BASE_BYTES_EMPTY);
+}
+
+static CH_WAITS const struct before *find_greatest(struct tab_merge *merge)
+{
+    for (;;) {
+        size_t greatest = 0;
+        for (size_t i = 1; i < merge->count; i++)
+            if (is_less(&merge->before[greatest], base_buf_bytes(&merge->before[i].key)))
+                greatest = i;
+        if (!merge->before[greatest].is_bound)
+            return &merge->before[greatest];
+        find_before(merge, greatest, NULL, true);
+    }
 }
 
 bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t seq,
@@ -199,27 +276,19 @@ bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t s
     bool goes_on = merge->greatest && !seq && key.len && !is_less(merge->greatest, key);
     if (!merge->before)
         merge->before = base_calloc(merge->count + 1, sizeof(*merge->before));
-    const struct base_buf *greatest = merge->before;
     for (size_t i = 0; i < merge->count; i++) {
-        struct tab_iter *source = merge->sources[i];
-        struct base_buf *before = &merge->before[i];
-        if (goes_on && before != merge->greatest && is_less(before, key))
+        if (goes_on && &merge->before[i] != merge->greatest && is_less(&merge->before[i], key))
             continue;
-        if (source->seq_max < seq)
-            tab_iter_seek_before(source, older_key);
-        else if (!key.len)
-            tab_iter_seek_last(source);
-        else
-            tab_iter_seek_before(source, key);
-        merge->failed |= base_failed(source->status);
-        base_buf_set(before, source->valid ? source->key : BASE_BYTES_EMPTY);
+        find_before(merge, i,
+                    merge->sources[i]->seq_max < seq ? &older_key
+                    : key.len                        ? &key
+                                                     : NULL,
+                    false);
     }
-    for (size_t i = 1; i < merge->count; i++)
-        if (is_less(greatest, base_buf_bytes(&merge->before[i])))
-            greatest = &merge->before[i];
+    const struct before *greatest = find_greatest(merge);
     merge->best = merge->second = NULL;
     merge->greatest = seq ? NULL : greatest;
-    *found = base_buf_bytes(greatest);
+    *found = base_buf_bytes(&greatest->key);
     return found->len && !merge->failed;
 }
 
@@ -229,10 +298,15 @@ void tab_merge_seek_found(struct tab_merge *merge, struct base_bytes key)
         if (merge->greatest && is_less(&merge->before[i], key))
             merge->sources[i]->valid = false;
         else
-            tab_iter_seek(merge->sources[i], key);
+            seek_source(merge, merge->sources[i], key);
     }
     merge->moves++;
     choose(merge);
+}
+
+bool tab_merge_has_deferred(const struct tab_merge *merge)
+{
+    return merge->deferred;
 }
 
 uint64_t tab_merge_moves(const struct tab_merge *merge)

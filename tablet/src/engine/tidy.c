@@ -131,6 +131,16 @@ static struct tab_tidy_plan plan_deletions(const struct tab_tidy *tidy)
     return oldest_s >= due_s ? plan : NOTHING;
 }
 
+/* The bytes of a file, and of the other files in its sublevel that are not closed. */
+static uint64_t sublevel_bytes(const struct tab_tidy *tidy, const bool *closed, size_t at)
+{
+    uint64_t bytes = tidy->files[at].own_bytes;
+    for (size_t i = 0; tidy->files[at].sublevel && i < tidy->count; i++)
+        if (i != at && !closed[i] && tidy->files[i].sublevel == tidy->files[at].sublevel)
+            bytes += tidy->files[i].own_bytes;
+    return bytes;
+}
+
 static struct tab_tidy_plan plan_group(const struct tab_tidy *tidy, const bool *closed,
                                        size_t first)
 {
@@ -146,7 +156,7 @@ static struct tab_tidy_plan plan_group(const struct tab_tidy *tidy, const bool *
             return NOTHING;
         take(&plan, i, 0);
         bytes += tidy->files[i].own_bytes;
-        largest = MAX(largest, tidy->files[i].own_bytes);
+        largest = MAX(largest, sublevel_bytes(tidy, closed, i));
         oldest_s = MAX(oldest_s, seconds_since(tidy, file->written_us));
         youngest_s = MIN(youngest_s, seconds_since(tidy, file->written_us));
         overlap = overlap || any_file(tidy, overlaps_in_group, file);

@@ -19,12 +19,13 @@ struct tab_tidy_file {
     const Strata__Tablet__V1__SstableMeta *meta;
     uint64_t own_bytes;     /* of the tablet's rows; a split gave the others away */
     uint64_t dropped_bytes; /* in deleted ranges */
+    uint8_t sublevel;       /* as in struct tab_sublevels */
 };
 struct tab_tidy {
     const struct tab_schema *schema;
     int64_t now_us;
     bool pressed;          /* disks or a quota are full, so nothing waits a day or for expiry */
-    uint64_t new_bytes;    /* so many beside a group's largest file are taken for new rows */
+    uint64_t new_bytes;    /* so many beside a group's base are taken for new rows */
     uint64_t hidden_bytes; /* in deleted or superseded rows, if they were measured */
     int64_t guess_from_s;  /* the age from which tab_file_guess_expired counts */
     size_t count;
@@ -43,8 +44,9 @@ struct tab_tidy_plan {
  * 2. The files with deletions and those that they may hide cells of, if the deletions free
  *    TAB_GARBAGE_PERCENT of them, or if a file or deletion is TAB_DELETED_S old.
  * 3. The files of a locality group but for its closed ones, if half of their bytes lie beside the
- *    largest. TAB_GARBAGE_PERCENT suffice after TAB_SETTLED_S without a new file, and any common
- *    rows after TAB_DELETED_S. No record shows which cells another file overwrites.
+ *    *base*, which is the largest file or sublevel (sublevels.h). TAB_GARBAGE_PERCENT suffice after
+ *    TAB_SETTLED_S without a new file, and any common rows after TAB_DELETED_S. No record shows
+ *    which cells another file overwrites.
  * 4. Each file that is worth a rewrite by itself:
  *    - at once, if it is stale or misplaced, TAB_GARBAGE_PERCENT are garbage, or
  *      TAB_DROPPED_PERCENT dropped;

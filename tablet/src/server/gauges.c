@@ -12,7 +12,7 @@ static void merge_gauges(struct ch_env *env, const struct tab_server *server)
         if (tablet->state != TAB_SERVING)
             continue;
         struct tab_shape shape = tab_tablet_shape(tablet);
-        most = MAX(most, shape.depth);
+        most = MAX(most, shape.files);
         bytes += shape.bytes;
         base_bytes += shape.base_bytes;
         history_bytes += shape.history_bytes;
@@ -29,7 +29,7 @@ static void merge_gauges(struct ch_env *env, const struct tab_server *server)
              "Size of all SSTables. A shared file counts once for each of its tablets")
         ->value = (int64_t)bytes;
     ch_gauge(env, "strata_tablet_base_bytes", "",
-             "Total size of the largest SSTable of each locality group, and of history files")
+             "Total size of the largest sublevel of each locality group, and of history files")
         ->value = (int64_t)base_bytes;
     ch_gauge(env, "strata_tablet_history_bytes", "",
              "Size of the SSTables that hold only old versions of Datastore's rows")

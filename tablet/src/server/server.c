@@ -501,8 +501,8 @@ static const struct ch_config_key keys[] = {
       "concurrent compactions, plus one for a tablet with too many files", 1, 16 },
     CH_CONFIG_LIVE(tab_server_config, compaction_bytes_per_s, "compaction-bytes-per-second",
                    CH_CONFIG_SIZE, "16MiB",
-                   "uncompressed bytes that compactions read under load; a backlog raises the "
-                   "rate; 0: no limit"),
+                   "uncompressed bytes that compactions read under load; a backlog of writes "
+                   "raises the rate, and clients can lower it; 0: no limit"),
     CH_CONFIG(tab_server_config, compactor_bytes, "compactor-bytes", CH_CONFIG_SIZE, "2MiB",
               "compactions of this size or more go to a compactor"),
     CH_CONFIG(tab_server_config, split_bytes, "tablet-split-bytes", CH_CONFIG_SIZE, "256MiB",

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "chassis/background.h"
 #include "chassis/tick.h"
 #include "server/api/billing.h"
 #include "server/store/horizons.h"
@@ -27,6 +28,7 @@ enum {
     /* A merge that found no room leaves a part of a file. The blockstore keeps it for a minute. */
     NO_SPACE_MS = 90000,
     QUIET_SPLITS = 5, /* that fail in a row: a move or a merge may be in the way */
+    WIDE_SPLIT_PARTS = 8,
     LOG_PARTS = 16,
     LOG_BYTES_MIN = 1 << 20
 };
@@ -183,14 +185,26 @@ static uint64_t deletes_of(const struct tab_tablet *tablet)
     return count;
 }
 
-/* The tablet with the most files, if it has more than `least`. Returns a reference. */
+/* A merge that yields to clients takes long. So such merges leave one merger to the others. */
+static bool has_room_to_yield(const struct tab_server *server)
+{
+    int64_t yielding = 0;
+    for (size_t i = 0; i < server->tablet_count; i++)
+        yielding += server->tablets[i]->compacting && !tab_pace_is_awaited(server->tablets[i]);
+    return yielding == 0 || yielding + 1 < server->config->compactions ||
+           ch_background_load(server->env) == 0;
+}
+
+/* The deepest tablet, if it is deeper than `least`. Returns a reference. */
 static struct tab_tablet *next_to_merge(struct tab_server *server, size_t least)
 {
     struct tab_tablet *best = NULL;
     ch_time now = ch_now(server->env);
+    bool takes_any = has_room_to_yield(server);
     for (size_t i = 0; i < server->tablet_count; i++) {
         size_t need = tab_tablet_merge_need(server->tablets[i]);
-        if (need > least && server->tablets[i]->merge_after <= now) {
+        if (need > least && server->tablets[i]->merge_after <= now &&
+            (takes_any || tab_pace_is_awaited(server->tablets[i]))) {
             best = server->tablets[i];
             least = need;
         }
@@ -358,13 +372,16 @@ static CH_WAITS void trim_log(struct tab_server *server)
     tab_log_trim(store->log, least);
 }
 
+/* A wide tablet splits early, which saves the merges of its further files. But the master would
+ * merge a very small one again (placing/plan.h). */
 static bool is_large(const struct tab_server *server, const struct tab_tablet *tablet)
 {
     uint64_t most = tab_server_split_bytes(server, tablet);
     if (most == 0 || tablet->state != TAB_SERVING || tablet->splitting)
         return false;
     uint64_t bytes = tab_tablet_file_bytes(tablet);
-    return bytes >= most && bytes > tablet->unsplit_bytes;
+    return bytes >= (tab_tablet_is_wide(tablet) ? most / WIDE_SPLIT_PARTS : most) &&
+           bytes > tablet->unsplit_bytes;
 }
 
 /* A tablet that is one large row stays whole. It is looked at again when it has grown by half. */
@@ -426,7 +443,7 @@ static void keeper(void *arg)
             tab_tablet_watch_ingest(server->tablets[i]);
             tab_maintainer_start(server, server->tablets[i]); /* there may have been no fiber */
         }
-        server->store.compactions.backlog = tab_pace_backlog(server->tablets, server->tablet_count);
+        server->store.compactions.backlog = tab_pace_tick(server->tablets, server->tablet_count);
         trim_log(server);
         tidy(server);
         if (second % TAB_SETTLED_S == 0)

@@ -30,6 +30,10 @@ struct tab_iter {
     size_t shared;    /* after a step: `key` begins with at least so many bytes of the key before */
     /* If it is not NULL, a step within the block needs only to move this cursor (block.h). */
     struct tab_entries *entries;
+    /* If these are not empty, all keys lie strictly between them. A merge then reads the source
+     * only when it comes near them, so files that lie side by side cost no more than one. */
+    struct base_bytes lowest, highest;
+    bool unopened; /* The merge has put a bound in the place of an entry. */
 };
 
 static inline void tab_iter_seek(struct tab_iter *iter, struct base_bytes key) CH_WAITS
@@ -79,6 +83,8 @@ bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t s
 void tab_merge_seek_found(struct tab_merge *merge, struct base_bytes key) CH_WAITS;
 /* How often the merge has stepped or sought, which is a measure of its work. */
 uint64_t tab_merge_moves(const struct tab_merge *merge);
+/* Whether it has ever left a source unopened. */
+bool tab_merge_has_deferred(const struct tab_merge *merge);
 /* OK, or a copy of the first failed source's status. */
 struct base_status tab_merge_status(const struct tab_merge *merge) BASE_MUST_CHECK;
 

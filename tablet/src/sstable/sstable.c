@@ -371,6 +371,22 @@ void tab_sstable_defer_values(struct tab_iter *iter)
     ((cursor_t *)iter)->defers_values = true;
 }
 
+void tab_sstable_tell_bounds(struct tab_iter *iter)
+{
+    struct tab_sstable *file = ((cursor_t *)iter)->file;
+    BASE_ASSERT(file->meta->group != TAB_CHANGES); /* Its keys do not begin with their rows. */
+    if (!file->lowest.len) {
+        struct base_buf lowest = { 0 }, highest = { 0 };
+        tab_key_put_row(&lowest, ch_bytes_of(file->meta->first_row));
+        tab_key_put_row(&highest, ch_bytes_of(file->meta->last_row));
+        base_buf_put_u8(&highest, 0xff);
+        file->lowest = base_buf_keep(&file->arena, &lowest);
+        file->highest = base_buf_keep(&file->arena, &highest);
+    }
+    iter->lowest = file->lowest;
+    iter->highest = file->highest;
+}
+
 void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim)
 {
     ((cursor_t *)iter)->claim = claim;

@@ -60,6 +60,7 @@ struct tab_sstable {
     uint64_t table_length, filter_length, index_bytes;
     LIST_HEAD(, tab_fetch) fetches;
     struct tab_cache *cache;
+    struct base_bytes lowest, highest; /* as in struct tab_iter; empty until they are needed */
     struct base_arena arena;
 };
 /* Copies `meta`, and reads nothing yet. */
@@ -77,6 +78,8 @@ struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache);
 void tab_sstable_bulk(struct tab_iter *iter);
 /* A new cursor shows large values as unloaded. */
 void tab_sstable_defer_values(struct tab_iter *iter);
+/* A new cursor gets the bounds of iter.h from the file's record. */
+void tab_sstable_tell_bounds(struct tab_iter *iter);
 /* A new cursor takes its large blocks from `claim`, which is lent until the cursor is freed. */
 void tab_sstable_limit(struct tab_iter *iter, struct tab_claim *claim);
 /* For a recovery: a new cursor corrects one wrong byte in a block, and skips a block with worse

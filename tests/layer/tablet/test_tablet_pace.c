@@ -1,5 +1,7 @@
 /* Compactions spare readers. What was cached before a merge is cached during and after it, and
- * nothing else is. The rate of a merge rises with the backlog. */
+ * nothing else is. The rate of a merge rises with the backlog of writers, and falls with the
+ * client load if nobody awaits the merge. */
+#include "chassis/usage.h"
 #include "placing/story.h"
 
 #define OTHER_TABLE CELL_INSTANCE "/tables/other"
@@ -228,8 +230,26 @@ STORY(a_split_does_not_wait_for_warming, NULL)
 
 /* ---- the rate ---- */
 
-/* The simulated seconds of a merge of 4 MiB under load, while so many further files wait. */
-static CH_WAITS int merge_seconds(const char *table, int files)
+struct beside {
+    const char *table; /* It gets so many further files, and with `grows` a write each second. */
+    int files;
+    bool grows;
+    bool is_busy; /* A project's client reads all the time. */
+};
+
+static CH_WAITS void read_for_a_second(bool is_busy)
+{
+    ch_time until = ch_in(env, CH_S);
+    ch_work_for_tenant(base_bytes_str(is_busy ? "p/i" : ""));
+    do
+        read_every(CELL_TABLE, 0, LIVE_ROWS);
+    while (is_busy && ch_now(env) < until);
+    ch_account_enter(NULL);
+    pass_time(until - ch_now(env));
+}
+
+/* The simulated seconds of a merge under load. */
+static CH_WAITS int merge_seconds(struct beside beside)
 {
     int seconds = 0;
     pass_time(60 * CH_S);
@@ -237,23 +257,44 @@ static CH_WAITS int merge_seconds(const char *table, int files)
     while (!ch_gauge(cell->compactor.env, "strata_compactor_jobs", "", "")->value)
         pass_time(CH_MS);
     for (; !is_merged(); seconds++) {
-        for (int i = 0; seconds == 2 && i < files; i++)
-            write_every(table, LIVE_ROWS);
-        read_every(CELL_TABLE, 0, LIVE_ROWS);
-        pass_time(CH_S);
+        cr_assert_lt(seconds, 1000, "the merge does not end");
+        for (int i = 0; seconds == 2 && i < beside.files; i++)
+            write_every(beside.table, LIVE_ROWS);
+        if (beside.grows)
+            write_value(beside.table, 1, 80 << 10);
+        read_for_a_second(beside.is_busy);
     }
     return seconds;
+}
+
+/* Writes a file of 4 MiB. */
+static CH_WAITS void write_large_file(void)
+{
+    for (int row = 1; row <= 64; row++)
+        write_value(CELL_TABLE, row, 64 << 10);
+    write_every(CELL_TABLE, LIVE_ROWS);
 }
 
 STORY(the_rate_follows_the_backlog, "--compaction-bytes-per-second=64KiB", "--compactions=1")
 {
     make_other();
-    for (int row = 1; row <= 64; row++)
-        write_value(CELL_TABLE, row, 64 << 10);
-    write_every(CELL_TABLE, LIVE_ROWS);
-    int alone = merge_seconds(CELL_TABLE, 0), some = merge_seconds(CELL_TABLE, 6),
-        many = merge_seconds(CELL_TABLE, 9), others = merge_seconds(OTHER_TABLE, 7);
+    write_large_file();
+    int alone = merge_seconds((struct beside){ 0 });
+    int some = merge_seconds((struct beside){ CELL_TABLE, .files = 6, .grows = true });
+    int many = merge_seconds((struct beside){ CELL_TABLE, .files = 9, .grows = true });
+    int others = merge_seconds((struct beside){ OTHER_TABLE, .files = 7, .grows = true });
     cr_assert(alone >= 60 && alone <= 70, "%d", alone);
     cr_assert(some < alone * 2 / 3 && many < some / 2, "%d, %d", some, many);
     cr_assert_lt(others, alone / 2);
+}
+
+/* The files that a load has left are no reason to hurry, once nobody writes. */
+STORY(a_merge_that_nobody_awaits_yields_and_ends, "--compaction-bytes-per-second=256KiB")
+{
+    write_large_file();
+    int alone = merge_seconds((struct beside){ 0 });
+    int busy = merge_seconds((struct beside){ CELL_TABLE, .files = 9, .is_busy = true });
+    int growing = merge_seconds((struct beside){ CELL_TABLE, .grows = true, .is_busy = true });
+    cr_assert(busy > 2 * alone && busy < 5 * alone, "%d, %d", alone, busy);
+    cr_assert_lt(growing, alone * 3 / 2);
 }

@@ -1,6 +1,11 @@
 /* Which files are merged is decided by their sizes alone, and keeps both the number of files and
  * the rewriting small. */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "chassis/proto.h"
 #include "engine/compaction.h"
+#include "engine/sublevels.h"
 #include "test.h"
 
 static struct tab_pick pick(const uint64_t *megabytes, size_t count, bool major, size_t *picked)
@@ -117,4 +122,100 @@ Test(compaction, closed_files_are_merged_only_when_there_are_too_many)
     struct tab_pick pick =
         tab_compaction_pick(files, TAB_PICK_FILES_MAX + 1, TAB_PICK_USUAL, picked);
     cr_assert(pick.count == 2 && picked[0] == 5 && picked[1] == 7);
+}
+
+/* ---- sublevels ---- */
+
+static struct {
+    struct base_arena arena;
+    Strata__Tablet__V1__SstableMeta metas[TAB_FILES_MAX];
+    struct tab_pick_file files[TAB_FILES_MAX];
+    size_t count;
+} tablet;
+
+static Strata__Tablet__V1__SstableMeta *add_file(int first, int last, uint64_t bytes)
+{
+    Strata__Tablet__V1__SstableMeta *meta = &tablet.metas[tablet.count++];
+    *meta = (Strata__Tablet__V1__SstableMeta){
+        .length = bytes,
+        .first_row = ch_data_str(base_arena_printf(&tablet.arena, "%06d", first)),
+        .last_row = ch_data_str(base_arena_printf(&tablet.arena, "%06d", last))
+    };
+    return meta;
+}
+
+static struct tab_shape find_sublevels(void)
+{
+    const Strata__Tablet__V1__SstableMeta *metas[TAB_FILES_MAX];
+    struct tab_sublevels sublevels;
+    for (size_t i = 0; i < tablet.count; i++)
+        metas[i] = &tablet.metas[i];
+    tab_sublevels_find(metas, tablet.count, 1 << 20, &sublevels);
+    for (size_t i = 0; i < tablet.count; i++)
+        tablet.files[i] = (struct tab_pick_file){ metas[i]->length, 1000, .group = metas[i]->group,
+                                                  .sublevel = sublevels.of_file[i] };
+    return tab_compaction_shape(tablet.files, tablet.count);
+}
+
+static struct tab_pick pick_usual(size_t *picked)
+{
+    find_sublevels();
+    return tab_compaction_pick(tablet.files, tablet.count, TAB_PICK_USUAL, picked);
+}
+
+/* Files side by side count as one large file, so small ones above them are merged without them. */
+Test(compaction, files_that_do_not_overlap_are_not_merged)
+{
+    size_t picked[TAB_FILES_MAX];
+    for (int i = 0; i < 20; i++)
+        add_file(10 * i, 10 * i + 9, 4 << 20);
+    struct tab_shape shape = find_sublevels();
+    cr_assert(shape.depth == 1 && shape.files == 20 && shape.upper_bytes == 0);
+    cr_assert_eq(pick_usual(picked).count, 0);
+
+    for (int i = 0; i < TAB_PICK_RUN; i++)
+        add_file(0, 199, 4 << 20);
+    struct tab_pick pick = pick_usual(picked);
+    cr_assert(pick.count == TAB_PICK_RUN && picked[0] == 20 && !pick.major);
+    pick = tab_compaction_pick(tablet.files, tablet.count, TAB_PICK_MAJOR, picked);
+    cr_assert(pick.count == tablet.count && pick.major);
+    base_arena_free(&tablet.arena);
+}
+
+Test(compaction, files_that_share_a_row_or_are_small_stay_apart)
+{
+    add_file(0, 10, 4 << 20);
+    add_file(10, 20, 4 << 20);
+    cr_assert_eq(find_sublevels().depth, 2);
+    add_file(30, 40, 1000);
+    cr_assert_eq(find_sublevels().depth, 3);
+    add_file(50, 60, 4 << 20)->foreign_bytes = (4 << 20) - 1000;
+    cr_assert_eq(find_sublevels().depth, 4);
+    add_file(70, 80, 4 << 20)->group = 1;
+    find_sublevels();
+    cr_assert_eq(tablet.files[4].sublevel, 0);
+    base_arena_free(&tablet.arena);
+}
+
+/* A tablet that never splits must still stay below its limit of 64 files. */
+Test(compaction, endless_ascending_files_stay_few)
+{
+    size_t picked[TAB_FILES_MAX];
+    for (int flush = 0; flush < 2000; flush++) {
+        add_file(10 * flush, 10 * flush + 9, 4 << 20);
+        for (struct tab_pick pick; (pick = pick_usual(picked)).count;) {
+            int first = INT32_MAX, last = 0;
+            uint64_t bytes = 0;
+            for (size_t i = pick.count; i-- > 0;) {
+                Strata__Tablet__V1__SstableMeta *meta = &tablet.metas[picked[i]];
+                first = MIN(first, (int)strtol((char *)meta->first_row.data, NULL, 10));
+                last = MAX(last, (int)strtol((char *)meta->last_row.data, NULL, 10));
+                bytes += meta->length;
+                memmove(meta, meta + 1, (--tablet.count - picked[i]) * sizeof(*meta));
+            }
+            add_file(first, last, bytes);
+        }
+        cr_assert_leq(tablet.count, TAB_JOINED_MAX + TAB_PICK_FILES_MAX);
+    }
+    base_arena_free(&tablet.arena);
 }

@@ -3,35 +3,74 @@
 
 #include <sys/param.h>
 
+#include "chassis/background.h"
+#include "server/api/billing.h"
+
 static const ch_time WARM_MAX = 10 * CH_S, WARM_URGENT_MAX = CH_S;
 
-size_t tab_pace_backlog(struct tab_tablet *const *tablets, size_t count)
+enum {
+    /* A tablet grows if it would fill a memtable within so many seconds. */
+    GROWING_MEMTABLE_S = 256,
+    /* At a client load of 100 %, a merge that yields takes so many times as long. */
+    FULL_LOAD_SLOWDOWN = 4,
+    /* When more tablets wait, the rate of such merges rises with the square of their number. */
+    YIELDING_FEW = 16
+};
+
+bool tab_pace_is_awaited(const struct tab_tablet *tablet)
 {
-    size_t files = 0, waiting = 0;
+    return ch_now(tablet->store->env) < tablet->growing_until || tablet->major_awaited ||
+           tablet->table == TAB_TABLE_METADATA || tab__has_many_ranges(tablet) ||
+           tablet->store->space.full || tab_is_over_quota(tablet) ||
+           tab_tablet_shape(tablet).depth > TAB_PICK_FILES_MAX;
+}
+
+struct tab_backlog tab_pace_tick(struct tab_tablet *const *tablets, size_t count)
+{
+    struct tab_backlog backlog = { 0 };
+    size_t waiting = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct tab_tablet *tablet = tablets[i];
+        struct tab_tablet *tablet = tablets[i];
+        if (tablet->written_bytes > tablet->store->memtable_bytes / GROWING_MEMTABLE_S)
+            tablet->growing_until = ch_in(tablet->store->env, TAB_INGEST_S * CH_S);
+        tablet->written_bytes = 0;
         if (tablet->merge_after) /* its last merge failed, and speed would not help it */
             continue;
         bool waits = tab_tablet_merge_need(tablet) > 0;
-        size_t depth = waits || tablet->compacting ? tab_tablet_shape(tablet).depth : 0;
-        files = MAX(files, depth);
-        waiting += waits;
+        if ((waits || tablet->compacting) && tab_pace_is_awaited(tablet)) {
+            backlog.files = MAX(backlog.files, tab_tablet_shape(tablet).depth);
+            waiting += waits;
+        } else {
+            backlog.yielding += waits;
+        }
     }
+    backlog.blocks = waiting > 0;
     for (; waiting > 0; waiting /= 2)
-        files++;
-    return files;
+        backlog.files++;
+    return backlog;
 }
 
-double tab_pace_rate(const struct tab_tablet *tablet)
+static double yielding_factor(const struct tab_store *store)
+{
+    double load = ch_background_load(store->env) / 100.0;
+    double many = MAX(1, (double)store->compactions.backlog.yielding / YIELDING_FEW);
+    return many * many / (1 + (FULL_LOAD_SLOWDOWN - 1) * load);
+}
+
+struct tab_pace tab_pace_of(const struct tab_tablet *tablet)
 {
     const struct tab_compactions *all = &tablet->store->compactions;
     const size_t least = TAB_PICK_RUN, most = TAB_PICK_FILES_MAX;
+    double configured = (double)*all->bytes_per_s;
     size_t depth = tab_tablet_shape(tablet).depth;
     if (depth > most)
-        return 0;
-    size_t files = MAX(MAX(depth, least), MIN(all->backlog, most));
+        return (struct tab_pace){ .rate = 0 };
+    if (!all->backlog.blocks && !tab_pace_is_awaited(tablet))
+        return (struct tab_pace){ .rate = configured * yielding_factor(tablet->store),
+                                  .yields = true };
+    size_t files = MAX(MAX(depth, least), MIN(all->backlog.files, most));
     double root = (double)(most + 1 - least) / (double)(most + 1 - files);
-    return (double)*all->bytes_per_s * root * root;
+    return (struct tab_pace){ .rate = configured * root * root };
 }
 
 struct warming {

@@ -103,9 +103,21 @@ static void count_memory(struct tab_tablet *tablet)
                         tablet->state == TAB_GONE ? 0 : tab_tablet_memory_bytes(tablet));
 }
 
+void tab__view_find_sublevels(struct tab_view *view, const struct tab_store *store)
+{
+    /* A full memtable of small rows with long common prefixes makes a file of a tenth its size. */
+    enum { SMALL_FILES_A_MEMTABLE = 32 };
+    const Strata__Tablet__V1__SstableMeta *files[TAB_FILES_MAX];
+    for (size_t i = 0; i < view->file_count; i++)
+        files[i] = view->files[i]->meta;
+    tab_sublevels_find(files, view->file_count, store->memtable_bytes / SMALL_FILES_A_MEMTABLE,
+                       &view->sublevels);
+}
+
 void tab__view_install(struct tab_tablet *tablet, struct tab_view *view)
 {
     struct tab_view *old = tablet->view;
+    tab__view_find_sublevels(view, tablet->store);
     tablet->view = view;
     tab__view_unref(old);
     count_memory(tablet);

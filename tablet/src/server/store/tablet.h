@@ -27,6 +27,7 @@
 #include "engine/compaction.h"
 #include "engine/memtable.h"
 #include "engine/rewrite.h"
+#include "engine/sublevels.h"
 #include "engine/tidy.h"
 #include "metadata/metadata.h"
 #include "engine/mutation.h"
@@ -50,12 +51,21 @@ enum tab_level { TAB_LEVEL_ROOT, TAB_LEVEL_METADATA, TAB_LEVEL_USERS, TAB_LEVELS
 enum tab_level tab_level_of(uint64_t table, struct base_bytes start);
 
 /* ---- shared by the tablets of a server ---- */
+/* The merges that are due in a server (pace.h). */
+struct tab_backlog {
+    /* This is the depth of the deepest tablet whose merge is awaited, and one more for each
+     * doubling of the number of such tablets that wait for a merger. */
+    size_t files;
+    bool blocks;     /* An awaited merge waits for a merger. */
+    size_t yielding; /* So many tablets wait for a merge that nobody awaits. */
+};
+
 struct tab_compactions {
     const uint64_t *bytes_per_s; /* a live setting; 0: no limit */
-    ch_time budget_from;         /* the next step may begin then */
-    size_t backlog;              /* tab_pace_backlog, as of the last second */
-    uint64_t remote_bytes;       /* so large a compaction goes to a compactor */
-    ch_time remote_from;         /* after one has failed */
+    ch_time budget_from[2];     /* the next step of a merge may begin then; 1: of one that yields */
+    struct tab_backlog backlog; /* as of the last second */
+    uint64_t remote_bytes;      /* so large a compaction goes to a compactor */
+    ch_time remote_from;        /* after one has failed */
     char target[96];
     struct ch_resolver *resolver;
     struct ch_client *compactors; /* made on first use */
@@ -114,6 +124,7 @@ struct tab_view {
     size_t memtable_count;
     struct tab_sstable *files[TAB_FILES_MAX];
     size_t file_count;
+    struct tab_sublevels sublevels; /* of the files, once the view is installed */
     struct tab_ranges *ranges;
     uint64_t generation;
 };
@@ -153,7 +164,10 @@ struct tab_tablet {
     struct ch_mutex commit; /* for one change of the METADATA row at a time */
     uint64_t merge_deletes; /* that it had when its last merge began */
     bool flushing, compacting, want_flush, want_major, splitting, is_root;
-    bool with_history; /* the next major compaction takes the history files too */
+    bool with_history;      /* the next major compaction takes the history files too */
+    bool major_awaited;     /* Readers or a merge of tablets have asked for a major compaction. */
+    uint64_t written_bytes; /* So many bytes were written to it in this second. */
+    ch_time growing_until;  /* Until then it counts as growing, after a second with many writes. */
     uint8_t version[TAB_META_VERSION_BYTES];
     uint64_t root_version; /* of the root tablet: naming's version */
     char **redo;           /* files to delete once flushed */
@@ -216,7 +230,13 @@ struct base_status tab_tablet_split(struct tab_tablet *tablet, struct base_bytes
                                     uint64_t left_id, uint64_t right_id, ch_time deadline,
                                     struct tab_tablet **left,
                                     struct tab_tablet **right) CH_WAITS BASE_MUST_CHECK;
-/* Finds a row near the middle of the tablet's bytes, to split at. False: there is none. */
+/* Whether a further file would have to be merged, even if it overlaps no other (sublevels.h). */
+static inline bool tab_tablet_is_wide(const struct tab_tablet *tablet)
+{
+    return tablet->view->sublevels.joined == TAB_JOINED_MAX;
+}
+/* Finds a row to split at: near the middle of the tablet's bytes, or before the last file of a wide
+ * tablet whose rows ascend. False: there is none. */
 bool tab_tablet_middle(struct tab_tablet *tablet, struct base_buf *row) CH_WAITS;
 
 /* ---- writing ---- */
@@ -326,6 +346,7 @@ uint64_t tab_tablet_segment(const struct tab_tablet *tablet);
 void tab__view_unref(struct tab_view *view);
 /* A copy, to be changed and then installed. */
 struct tab_view *tab__view_copy(const struct tab_view *view);
+void tab__view_find_sublevels(struct tab_view *view, const struct tab_store *store);
 void tab__view_install(struct tab_tablet *tablet, struct tab_view *view);
 struct tab_ranges *tab__ranges_new(const struct tab_range_delete *list, size_t count);
 void tab__ranges_unref(struct tab_ranges *ranges);
@@ -374,8 +395,9 @@ bool tab__has_foreign_rows(const Strata__Tablet__V1__SstableMeta *file, struct b
 uint64_t tab__own_bytes(const struct tab_tablet *tablet, const struct tab_sstable *file);
 void tab__file_path(struct tab_store *store, char *out, size_t size);
 
-/* ---- between tablet_compact.c and tablet_tidy.c ---- */
+/* ---- between tablet_compact.c, tablet_tidy.c and pace.c ---- */
 bool tab__is_ingesting(const struct tab_tablet *tablet);
+bool tab__has_many_ranges(const struct tab_tablet *tablet);
 bool tab__may_compact(const struct tab_tablet *tablet);
 /* `picked` has indexes into the current view. */
 struct base_status tab__compact_files(struct tab_tablet *tablet, struct tab_pick chosen,

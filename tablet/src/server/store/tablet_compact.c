@@ -20,7 +20,8 @@ static const ch_time SILENCE_MAX = 15 * CH_S, COMPACTORS_REST = 30 * CH_S,
 
 enum {
     INGEST_BYTES_A_ROW = 256 << 10, /* it takes a row a second for each such part of a memtable */
-    INGEST_PARTS = 4 /* to ingest such a part of its rows and cells is worth a major compaction */
+    INGEST_PARTS = 4, /* to ingest such a part of its rows and cells is worth a major compaction */
+    UPPER_PARTS = 50  /* But it is not if less than such a part lies beside the base (tidy.h). */
 };
 
 /* ---- what to merge ---- */
@@ -36,7 +37,8 @@ static size_t pick_files(const struct tab_tablet *tablet, struct tab_pick_file *
                                            meta->deletions,
                                            meta->length - own,
                                            meta->group,
-                                           .history = tab_is_history(meta) };
+                                           .history = tab_is_history(meta),
+                                           .sublevel = view->sublevels.of_file[i] };
     }
     return view->file_count;
 }
@@ -70,7 +72,10 @@ void tab_tablet_watch_ingest(struct tab_tablet *tablet)
              rows = 0, entries = 0, new_entries = tablet->applied_seq - tablet->ingest_seq;
     if (!tablet->ingest.seconds_left)
         tablet->ingest_seq = tablet->applied_seq;
-    if (ingested == 0 || store->space.full || tab_tablet_shape(tablet).depth < 2)
+    if (ingested == 0 || store->space.full)
+        return;
+    struct tab_shape shape = tab_tablet_shape(tablet);
+    if (shape.depth < 2 || shape.upper_bytes < shape.bytes / UPPER_PARTS)
         return;
     for (size_t i = 0; i < tablet->view->file_count; i++) {
         if (tab_is_history(tablet->view->files[i]->meta))
@@ -96,7 +101,7 @@ bool tab__may_compact(const struct tab_tablet *tablet)
 }
 
 /* Flushed ranges come first in the list, and each of them touches a file. */
-static bool has_many_ranges(const struct tab_tablet *tablet)
+bool tab__has_many_ranges(const struct tab_tablet *tablet)
 {
     const struct tab_ranges *ranges = tablet->view->ranges;
     return ranges->count > TAB_RANGES_FEW &&
@@ -140,7 +145,7 @@ static struct tab_pick pick(const struct tab_tablet *tablet, size_t *picked)
     if (!tab__may_compact(tablet))
         return (struct tab_pick){ 0 };
     /* Too many files come first, because the merge for the ranges may fail again and again. */
-    if (has_many_ranges(tablet) && !tablet->want_major && !is_urgent(tablet))
+    if (tab__has_many_ranges(tablet) && !tablet->want_major && !is_urgent(tablet))
         return pick_for_ranges(tablet->view, picked);
     enum tab_pick_mode mode = tab__is_ingesting(tablet) ? TAB_PICK_LAZY : TAB_PICK_USUAL;
     size_t count = pick_files(tablet, files);
@@ -179,7 +184,8 @@ struct attempt {
     struct base_status status;
 };
 
-/* While requests come, all compactions of a server that are not urgent share one budget. */
+/* While requests come, all compactions of a server that are not urgent share one budget. Those that
+ * yield have a budget of their own, so that they hold up no other. */
 static CH_WAITS struct base_status step(void *self, uint64_t written)
 {
     struct attempt *attempt = self;
@@ -191,13 +197,17 @@ static CH_WAITS struct base_status step(void *self, uint64_t written)
             base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", store->space.full),
             BASE_REASON_NO_SPACE);
     attempt->next_step = ch_now(store->env);
-    double owed = attempt->served != store->served ? TAB_REWRITE_STEP_BYTES : 0, rate;
+    double owed = attempt->served != store->served ? TAB_REWRITE_STEP_BYTES : 0;
+    struct tab_pace pace;
     attempt->served = store->served;
     /* It takes at most a second of the budget at a time, because the rate may change. */
-    while (owed > 0 && !ch_cancelled() && (rate = tab_pace_rate(attempt->tablet)) > 0) {
-        attempt->next_step = MAX(ch_now(store->env), all->budget_from);
-        all->budget_from = attempt->next_step + (ch_time)(MIN(owed / rate, 1) * CH_S);
-        owed -= rate;
+    while (owed > 0 && !ch_cancelled() && (pace = tab_pace_of(attempt->tablet)).rate > 0) {
+        ch_time *budget_from = &all->budget_from[pace.yields];
+        attempt->next_step = MAX(ch_now(store->env), *budget_from);
+        *budget_from = attempt->next_step + (ch_time)(MIN(owed / pace.rate, 1) * CH_S);
+        owed -= pace.rate;
+        if (pace.yields)
+            ch_sim_probe(store->env, "tablet merge yielded");
         while (ch_now(store->env) < attempt->next_step && !is_urgent(attempt->tablet) &&
                ch_cond_wait(&attempt->tablet->changed, attempt->next_step) == CH_OK)
             continue;
@@ -357,7 +367,8 @@ struct base_status tab_tablet_compact(struct tab_tablet *tablet)
     size_t picked[TAB_FILES_MAX];
     /* Too many files or ranges make writers wait. But full disks may have no room for that
      * merge. */
-    bool crowded = (is_urgent(tablet) || has_many_ranges(tablet)) && !tablet->store->space.full;
+    bool crowded =
+        (is_urgent(tablet) || tab__has_many_ranges(tablet)) && !tablet->store->space.full;
     if (tablet->tidying.wanted && !tablet->want_major && !crowded)
         return tab__tidy(tablet);
     tablet->tidying.wanted = false;
@@ -404,6 +415,7 @@ struct base_status tab__compact_files(struct tab_tablet *tablet, struct tab_pick
         tab_sstable_unref(files[i]);
     base_arena_free(&arena);
     tablet->compacting = false;
+    tablet->major_awaited &= tablet->want_major;
     ch_cond_broadcast(&tablet->changed);
     return base_status_wrap(status, "compact tablet %llx", (unsigned long long)tablet->id);
 }

@@ -11,6 +11,7 @@
 
 #include "chassis/clock.h"
 #include "chassis/fault.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "horizons.h"
 #include "log/record_file.h"
@@ -133,7 +134,10 @@ static CH_WAITS struct base_status commit(struct tab_tablet *tablet,
         if (change->flushed_seq > tablet->flushed_seq)
             tab_log_note_flushed(tablet->store->log, tablet->id, change->flushed_seq);
         tablet->flushed_seq = change->flushed_seq;
+        size_t joined = tablet->view->sublevels.joined;
         tab__view_install(tablet, changed_view(tablet, change));
+        if (tablet->view->sublevels.joined > joined)
+            ch_sim_probe(tablet->store->env, "tablet file joined a sublevel");
         CH_NO_WAIT_END();
     }
     base_arena_free(&arena);
@@ -292,7 +296,7 @@ static CH_WAITS struct base_status flush_frozen(struct tab_tablet *tablet, bool 
         memtables = FLUSH_MEMTABLES;
     if (memtables == 0)
         return BASE_STATUS_OK;
-    if (tab_tablet_shape(tablet).depth >= TAB_DEPTH_MAX ||
+    if (tab_tablet_shape(tablet).files >= TAB_DEPTH_MAX ||
         tablet->view->file_count > TAB_FILES_MAX - 2 * TAB_GROUPS_MAX)
         return base_status_make(tablet->damaged ? BASE_DATA_LOSS : BASE_RESOURCE_EXHAUSTED,
                                 "tablet %llx has %d files and must be compacted first",

@@ -18,6 +18,7 @@
 
 #include "chassis/fault.h"
 #include "chassis/log.h"
+#include "chassis/sim.h"
 #include "log/log_format.h"
 #include "tablet.h"
 
@@ -68,6 +69,7 @@ struct tab_tablet *tab_tablet_open(struct tab_store *store,
         tablet->redo[tablet->redo_count++] = base_bytes_strdup(ch_bytes_of(meta->redo[i]));
     for (size_t i = 0; i < meta->n_files; i++)
         view->files[view->file_count++] = tab_sstable_new(&store->shelf, meta->files[i]);
+    tab__view_find_sublevels(view, store);
     tab__drop_old_ranges(view, tablet->flushed_seq); /* those of a split's other half */
     return tablet;
 }
@@ -260,10 +262,31 @@ static CH_WAITS void try_first_rows(struct tab_tablet *tablet, struct base_buf *
     tab__view_unref(view);
 }
 
+/* If the rows ascend, no further ones will come for the earlier files. So those stay together, and
+ * the other half has room for as many new files. */
+static bool take_last_file(const struct tab_tablet *tablet, struct base_buf *row)
+{
+    const struct tab_view *view = tablet->view;
+    size_t last = view->sublevels.last_joined;
+    struct base_bytes first = ch_bytes_of(view->files[last]->meta->first_row);
+    for (size_t i = 0; i < last; i++)
+        if (view->sublevels.of_file[i] &&
+            base_bytes_cmp(ch_bytes_of(view->files[i]->meta->first_row), first) >= 0)
+            return false;
+    if (base_bytes_cmp(first, base_buf_bytes(&tablet->start)) <= 0 ||
+        !tab_tablet_holds(tablet, first))
+        return false;
+    ch_sim_probe(tablet->store->env, "tablet split before its last file");
+    base_buf_set(row, first);
+    return true;
+}
+
 bool tab_tablet_middle(struct tab_tablet *tablet, struct base_buf *row)
 {
     struct base_bytes start = base_buf_bytes(&tablet->start);
     struct tab_sstable *largest = NULL;
+    if (tab_tablet_is_wide(tablet) && take_last_file(tablet, row))
+        return true;
     for (size_t i = 0; i < tablet->view->file_count; i++)
         if (tablet->view->files[i]->meta->group != TAB_CHANGES &&
             (!largest ||
@@ -399,6 +422,7 @@ static struct tab_tablet *open_half(const struct tab_tablet *tablet,
     half->state = TAB_SERVING;
     half->next_seq = tablet->next_seq;
     half->applied_seq = tablet->applied_seq;
+    half->growing_until = tablet->growing_until;
     half->ingest = tablet->ingest;
     half->ingest.rows_ingested /= 2;
     return half;

@@ -35,7 +35,7 @@ static bool is_fit(const struct tab_tablet *tablet)
                                   base_buf_bytes(&tablet->end)))
             return false;
     return view->file_count < TAB_FILES_MAX / 3 && view->ranges->count < TAB_RANGES_MAX / 3 &&
-           tab_tablet_shape(tablet).depth < TAB_DEPTH_MAX / 3;
+           tab_tablet_shape(tablet).files < TAB_DEPTH_MAX / 3;
 }
 
 static CH_WAITS struct base_status make_fit(struct tab_tablet *tablet, ch_time deadline)
@@ -46,6 +46,7 @@ static CH_WAITS struct base_status make_fit(struct tab_tablet *tablet, ch_time d
         BASE_TRY(check_free(tablet));
         tablet->want_major |= !tablet->compacting;
         tablet->with_history = tablet->want_major;
+        tablet->major_awaited = true;
         ch_cond_broadcast(&tablet->store->work);
         BASE_TRY(ch_outcome_status(ch_cond_wait(&tablet->changed, deadline),
                                    "waiting for the compaction that comes before a merge"));

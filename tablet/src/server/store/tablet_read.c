@@ -122,10 +122,12 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
         tab_sstable_defer_values(sources[count - 1]);
         if (hint.bulk)
             tab_sstable_bulk(sources[count - 1]);
+        if (!row)
+            tab_sstable_tell_bounds(sources[count - 1]);
         tab_sstable_expect_end(sources[count - 1], hint.end);
-        if (rows) /* the file's share of the rows */
-            tab_sstable_expect(sources[count - 1],
-                               file->meta->length * MIN(hint.rows, rows) / rows);
+        if (rows) /* The file has its sublevel's whole share of the rows. */
+            tab_sstable_expect(sources[count - 1], file->meta->length * view->sublevels.width[i] *
+                                                       MIN(hint.rows, rows) / rows);
         else if (!row && hint.end.len)
             tab_sstable_expect(sources[count - 1], RANGE_AHEAD_BYTES);
     }
@@ -207,7 +209,7 @@ static void note_dead(struct tab_tablet *tablet, const struct tab_row_reader *re
     if (tablet->dead_in_files <= merge_steps(tablet))
         return;
     tablet->dead_in_files = 0;
-    tablet->want_major = true;
+    tablet->want_major = tablet->major_awaited = true;
     tablet->want_flush = tab_tablet_may_flush(tablet); /* the deletions may be there */
     tablet->major_from = ch_in(tablet->store->env, FLUSH_BEFORE_MERGE_MAX);
     ch_count(ch_counter(tablet->store->env, "strata_tablet_read_compactions_total", "",
@@ -220,6 +222,8 @@ struct base_status tab_cursor_close(struct tab_cursor *cursor, struct base_statu
     if (!tab_cursor_stale(cursor))
         note_dead(cursor->tablet, &cursor->reader);
     ch_count(cursor->tablet->store->cursor_entries, tab_merge_moves(cursor->reader.merge));
+    if (tab_merge_has_deferred(cursor->reader.merge))
+        ch_sim_probe(cursor->tablet->store->env, "tablet file left unopened");
     tab_shortcuts_probe(cursor->tablet->store->env, cursor->reader.shortcuts);
     if (!base_failed(status))
         status = tab_row_reader_status(&cursor->reader);

@@ -35,7 +35,8 @@ void tab__tidy_describe(const struct tab_tablet *tablet, struct tab_tidy *tidy)
         const struct tab_sstable *file = view->files[i];
         uint64_t percent = surveyed ? survey->dropped_percent[i] : 0;
         tidy->files[i] = (struct tab_tidy_file){ file->meta, tab__own_bytes(tablet, file),
-                                                 howmany(file->meta->length * percent, 100) };
+                                                 howmany(file->meta->length * percent, 100),
+                                                 view->sublevels.of_file[i] };
     }
 }
 

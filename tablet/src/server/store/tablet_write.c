@@ -168,6 +168,7 @@ static void on_applied(struct tab_op *op, uint64_t segment, const struct base_st
         tab__replay(tablet, op->record.seq, op->record.kind, op->record.body, segment);
         tablet->writes += write->rows;
         tablet->ingest.rows += write->rows;
+        tablet->written_bytes += op->record.body.len;
         if (tablet->state != TAB_GONE)
             note_growth(tablet);
     } else if (!base_failed(wait->status)) {

@@ -23,6 +23,8 @@ static const char *const shortcuts[] = {
     "tablet file skipped by a scan's end",
     "tablet file skipped by its times",    /* it has no deletion, and no cell that a rule counts */
     "tablet file skipped by its families", /* deletions of whole rows have a file of their own */
+    "tablet file left unopened",           /* a scan has not come to its first row */
+    "tablet file joined a sublevel",       /* it overlaps none of the others */
 
     /* ---- getting blocks ---- */
     "tablet index cached",

@@ -69,9 +69,8 @@ static void drop_range(void)
 }
 
 /* Rows grow only if most deletions of rows and families are left out. */
-static void write_row(struct tab_memtable *memtable, bool large_deletions)
+static void write_row(struct tab_memtable *memtable, int row, bool large_deletions)
 {
-    int row = roll(2) ? 1 : roll(USED_ROWS);
     const char *mutations = dice_mutations(1);
     if (!large_deletions && (strstr(mutations, "FromRow") || strstr(mutations, "FromFamily")))
         return;
@@ -97,7 +96,8 @@ static void make_table(void)
 {
     int writes = 20 + roll(400);
     int deletions_in = 1 + roll(20);
-    bool mixed = roll(2); /* as after a merge of files that are not neighbours in time */
+    bool mixed = roll(2);          /* as after a merge of files that are not neighbours in time */
+    bool ascending = roll(3) == 0; /* The sources then lie side by side. */
     world.qualifiers = 1 + roll(QUALIFIERS);
     world.times = 1 + roll(9);
     make_schema();
@@ -106,7 +106,8 @@ static void make_table(void)
     for (int i = 0; i < writes; i++) {
         if (table.range_count < RANGES && roll((size_t)writes) == 0)
             drop_range();
-        write_row(table.sources[(mixed ? 2 : 1) * i * SOURCES / writes % SOURCES],
+        int row = ascending ? i * USED_ROWS / writes : roll(2) ? 1 : roll(USED_ROWS);
+        write_row(table.sources[(mixed ? 2 : 1) * i * SOURCES / writes % SOURCES], row,
                   roll((size_t)deletions_in) == 0);
     }
 }
@@ -129,9 +130,23 @@ static CH_WAITS void load(struct tab_iter *iter)
     iter->unloaded = false;
 }
 
-/* Half of the sources are like files, which know only their greatest sequence number, and
- * defer some values. */
-static struct tab_merge *open_sources(void)
+static CH_WAITS struct base_bytes bound_of(struct tab_iter *iter, bool highest)
+{
+    struct base_buf bound = { 0 };
+    if (highest)
+        tab_iter_seek_last(iter);
+    else
+        tab_iter_seek(iter, BASE_BYTES_EMPTY);
+    if (iter->valid)
+        base_buf_set(&bound, tab_key_row(iter->key));
+    if (iter->valid && highest)
+        base_buf_put_u8(&bound, 0xff);
+    return base_buf_keep(&model->arena, &bound);
+}
+
+/* Half of the sources are like files, which know only their greatest sequence number and their
+ * first and last rows, and defer some values. */
+static CH_WAITS struct tab_merge *open_sources(void)
 {
     static struct tab_iter_ops of_file;
     struct tab_iter *iters[SOURCES];
@@ -143,7 +158,10 @@ static struct tab_merge *open_sources(void)
         of_file.load = load;
         of_file.skip_older = NULL;
         if (roll(2))
-            iters[i]->ops = &of_file;
+            continue;
+        iters[i]->lowest = bound_of(iters[i], false);
+        iters[i]->highest = bound_of(iters[i], true);
+        iters[i]->ops = &of_file;
     }
     return tab_merge_new(iters, SOURCES);
 }
