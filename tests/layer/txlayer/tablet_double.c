@@ -11,6 +11,7 @@
 #include "../../../tablet/src/client/put_plain.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet/drop.h"
+#include "tablet/split.h"
 #include "base/run.h"
 #include "tablet_double_store.h"
 #include "tablet_double_versions.h"
@@ -327,6 +328,13 @@ struct base_status tab_drop_prefix(struct tab_client *client, struct base_bytes 
     request.row_key_prefix = ch_data_of(prefix);
     client->tablet->counts.drops++;
     return effect(client, &request, deadline, run_drop, &matched);
+}
+
+/* The double is a service without tablets. */
+struct base_status tab_split_at(struct tab_client *client, struct base_bytes table,
+                                struct base_bytes row, ch_time deadline)
+{
+    return base_status_make(BASE_UNIMPLEMENTED, "no such method");
 }
 
 static bool range_holds(const Google__Bigtable__V2__RowRange *range, struct base_bytes key)

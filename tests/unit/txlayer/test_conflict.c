@@ -39,13 +39,21 @@ static void run(uint64_t seed, size_t bytes_max)
     struct model model = { { 0 } };
     struct txn__conflict *conflict = txn__conflict_new(bytes_max, 0);
     uint64_t now = 0, trimmed = 0;
-    bool exact = bytes_max == SIZE_MAX;
+    bool exact = bytes_max == SIZE_MAX, writes_ranges = seed % 2;
     for (int step = 0; step < STEPS; step++) {
         size_t i = roll(&dice, KEYS), j = roll(&dice, KEYS);
         if (roll(&dice, 3) == 0) {
             now += roll(&dice, 2);
             txn__conflict_add(conflict, model_key(i), now);
             model.last[i] = now;
+        }
+        if (writes_ranges && roll(&dice, 40) == 0 &&
+            base_bytes_cmp(model_key(i), model_key(j)) < 0) {
+            txn__conflict_add_range(conflict, model_key(i), model_key(j), ++now);
+            for (size_t k = 0; k < KEYS; k++)
+                if (base_bytes_cmp(model_key(i), model_key(k)) <= 0 &&
+                    base_bytes_cmp(model_key(k), model_key(j)) <= 0)
+                    model.last[k] = now;
         }
         if (roll(&dice, 200) == 0) {
             trimmed = now - now / 4;

@@ -248,6 +248,10 @@ struct txn_commit {
     /* For a commit without a locker: it is ABORTED rather than overtake lockers that are about to
      * write one of its read keys. The caller can then queue behind them. */
     bool yields;
+    /* No transaction needs the keys between its ascending writes, as in a database that is being
+     * restored. The leader then notes one range instead of each key. That is cheaper, and a
+     * transaction that has read in the range may be ABORTED. */
+    bool claims_range;
 };
 /* *timestamp is the commit's. ABORTED: something read has changed, or was read more than
  * TXN_DURATION_S ago. Nothing was written, and the text names the key or range. ABORTED does not

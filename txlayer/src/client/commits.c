@@ -133,6 +133,7 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
     op->transaction = ch_data_of(base_bytes(share->packed.data, writes));
     op->keys_read = ch_data_of(base_bytes(share->packed.data + writes, share->packed.len - writes));
     op->frees = commit->frees;
+    op->claims_range = commit->claims_range;
     if (share->of->at.guesses) {
         op->guessed_at = commit->read_timestamp;
         op->guesses = (uint64_t *)commit->guess->timestamps;

@@ -20,6 +20,7 @@ struct state {
     uint64_t staged, written_at; /* 0: none is staged */
     struct base_bytes owner;     /* of that one: the value of WRITTEN_KEY, which 1.2.0 ignores */
     struct txn_ended ended;      /* of stored keys */
+    bool stages; /* It writes rows of a staged generation, which no transaction can read. */
 };
 
 static struct base_bytes prefix_of(struct state *s, uint64_t generation)
@@ -86,7 +87,8 @@ static CH_WAITS struct base_status write_stored(struct state *s, struct base_byt
                                        .read_key_count = read.len ? 3 : 2,
                                        .writes = writes,
                                        .write_count = count,
-                                       .idempotency_id = new_id(s) };
+                                       .idempotency_id = new_id(s),
+                                       .claims_range = s->stages };
     uint64_t at;
     return txn__stored_commit(s->client, s->database, &commit, s->deadline, &at);
 }
@@ -146,7 +148,7 @@ static CH_WAITS struct base_status stage_write(struct state *s, uint64_t staged,
 struct base_status txn_stage_write(struct txn_client *client, const char *database, uint64_t staged,
                                    const struct txn_write *writes, size_t count, ch_time deadline)
 {
-    struct state s = { client, database, deadline };
+    struct state s = { client, database, deadline, .stages = true };
     struct base_status status;
     for (size_t i = 0; i < count; i++)
         BASE_ASSERT(writes[i].key.key.len && writes[i].key.key.data[0]);

@@ -80,6 +80,14 @@ void txn__conflict_add_all(struct txn__conflict *conflict, const struct base_byt
     }
 }
 
+void txn__conflict_add_range(struct txn__conflict *conflict, struct base_bytes first,
+                             struct base_bytes last, uint64_t timestamp)
+{
+    txn__written_put_range(&conflict->written, first, last, timestamp);
+    count_write(conflict, first.len + last.len + 2 * KEY_OVERHEAD);
+    make_room(conflict);
+}
+
 uint64_t txn__conflict_key(const struct txn__conflict *conflict, struct base_bytes key)
 {
     return txn__written_key(&conflict->written, key);

@@ -22,6 +22,9 @@ void txn__conflict_add(struct txn__conflict *conflict, struct base_bytes key, ui
 /* The same for up to TXN__KEYS_TOGETHER keys in any order, at less cost. */
 void txn__conflict_add_all(struct txn__conflict *conflict, const struct base_bytes *keys,
                            size_t count, uint64_t timestamp);
+/* Notes that any key from `first` to `last`, inclusive, may have been written. */
+void txn__conflict_add_range(struct txn__conflict *conflict, struct base_bytes first,
+                             struct base_bytes last, uint64_t timestamp);
 /* When a key, or any key in [start, end) (empty end: no end), was last written; 0: not remembered.
  * The answer can be too great. If it is above a
  * read's timestamp, the read has a conflict. A read below the floor cannot be checked. */

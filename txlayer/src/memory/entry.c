@@ -227,6 +227,14 @@ bool txn__logged_decode(struct base_bytes bytes, struct base_arena *arena, struc
     return take_logged(&bytes, arena, txn) && bytes.len == 0;
 }
 
+size_t txn__logged_ascending(const struct txn__logged *txn)
+{
+    for (size_t i = 1; i < txn->write_count; i++)
+        if (base_bytes_cmp(txn->writes[i - 1].key, txn->writes[i].key) >= 0)
+            return i;
+    return txn->write_count;
+}
+
 struct base_status txn__body_decode(struct base_bytes body, struct base_arena *arena,
                                     struct txn__logged **txns, size_t *count)
 {

@@ -113,6 +113,8 @@ void txn__logged_stamp(uint8_t *encoded, uint64_t timestamp);
 /* Decodes exactly one transaction, like txn__body_decode. */
 bool txn__logged_decode(struct base_bytes bytes, struct base_arena *arena,
                         struct txn__logged *txn) BASE_MUST_CHECK;
+/* So many of its first writes have strictly ascending keys. */
+size_t txn__logged_ascending(const struct txn__logged *txn);
 /* Decodes all transactions of a body. Arrays are in `arena`, bytes are borrowed from `body`. */
 struct base_status txn__body_decode(struct base_bytes body, struct base_arena *arena,
                                     struct txn__logged **txns, size_t *count) BASE_MUST_CHECK;

@@ -321,6 +321,32 @@ void txn__written_put(struct txn__written *written, const struct base_bytes *key
     base_arena_reset(&written->scratch);
 }
 
+/* Raises the timestamps of [start, end). The tree has both keys, so no slot reaches beyond them. */
+static void raise_range(struct txn__node *node, const struct base_bytes *start,
+                        const struct base_bytes *end, uint64_t timestamp)
+{
+    struct overlap overlap = overlap_of(node, start, end);
+    BASE_ASSERT(!node->is_leaf || overlap.has_first);
+    for (size_t i = overlap.first; i < overlap.end; i++) {
+        struct txn__slot *slot = &node->slots[i];
+        slot->timestamp = MAX(slot->timestamp, timestamp);
+        if (node->is_leaf)
+            slot->between = MAX(slot->between, timestamp);
+        else
+            raise_range(slot->child, i == overlap.first ? start : NULL,
+                        i + 1 == overlap.end ? end : NULL, timestamp);
+    }
+}
+
+void txn__written_put_range(struct txn__written *written, struct base_bytes first,
+                            struct base_bytes last, uint64_t timestamp)
+{
+    const struct base_bytes ends[] = { first, last };
+    BASE_ASSERT(base_bytes_cmp(first, last) < 0);
+    txn__written_put(written, ends, 2, timestamp);
+    raise_range(written->root, &first, &last, timestamp);
+}
+
 /* ---- thinning ---- */
 
 /* Merges a child with those after it while they fit. */

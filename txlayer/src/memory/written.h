@@ -1,9 +1,10 @@
 /* written.h: a map from every possible key to the timestamp of its last write, or to a greater one.
  *
  * It is a B+ tree of written keys. Each has its own timestamp, and one for all keys between it and
- * the next. The second is 0 until the tree is *thinned*, which removes keys and leaves their
- * timestamps to the range around them. Inner nodes carry the greatest timestamp below each child,
- * so a search over a range of any size takes O(log n). Pure: no clock, no waits. */
+ * the next. The second is 0 until a whole range is written, or the tree is *thinned*, which removes
+ * keys and leaves their timestamps to the range around them. Inner nodes carry the greatest
+ * timestamp below each child, so a search over a range of any size takes O(log n). Pure: no clock,
+ * no waits. */
 #ifndef TXLAYER_WRITTEN_H
 #define TXLAYER_WRITTEN_H
 
@@ -25,6 +26,9 @@ void txn__written_clear(struct txn__written *written);
  * order, but ascending ones cost less. A key's timestamp never falls. */
 void txn__written_put(struct txn__written *written, const struct base_bytes *keys, size_t count,
                       uint64_t timestamp);
+/* Records a write of all keys from `first` to `last`, inclusive. */
+void txn__written_put_range(struct txn__written *written, struct base_bytes first,
+                            struct base_bytes last, uint64_t timestamp);
 /* Thins the next leaf. It forgets writes up to `expired`. Of the keys that were last written up to
  * `old`, it removes those whose neighbours are most alike. True: that leaf was the last, so the
  * next call begins another round. */

@@ -8,6 +8,7 @@
 #include "chassis/trouble.h"
 #include "chassis/usage.h"
 #include "lanes.h"
+#include "presplit.h"
 
 enum {
     /* Commits wait in memory for so long, or until they have so many bytes. So a call carries many
@@ -17,13 +18,17 @@ enum {
     /* After a pause in the commits an empty entry tells the other members how far the data table
      * is. */
     TELL_AFTER_MS = 1000,
-    FULL_MS = 1000, /* between two questions whether the disks have room again */
+    FULL_MS = 1000,   /* between two questions whether the disks have room again */
+    ALONE_FACTOR = 8, /* A call with the rows of only one commit may have so many times as many. */
+    ROWS_MAX = ALONE_FACTOR * TXN__MUTATIONS_MAX,
 };
 
 /* The rows of one call to the table. */
 struct chunk {
     struct txn__cell_write *writes, *spare; /* the second is room for sorting */
+    uint16_t *starts;                       /* and so is this */
     size_t count, count_max, bytes;
+    struct txn__presplit presplit; /* It sees each commit whose first row enters a chunk. */
 };
 
 /* Fills the chunk from the place `at` in a batch on. True: the batch is used up. */
@@ -34,11 +39,16 @@ static bool fill_from(struct chunk *chunk, const struct txn__batch *batch, struc
         struct base_bytes database = txn->database;
         if (chunk->count && base_bytes_eq(chunk->writes[chunk->count - 1].database, database))
             database = chunk->writes[chunk->count - 1].database; /* see comes_before */
+        /* Recovery relies on the limit: a call that was cut short leaves at most so many cells that
+         * are newer than a missing one (Y4). The cells of one commit are all equally old. */
+        size_t count_max = chunk->count ? chunk->count_max : ALONE_FACTOR * chunk->count_max;
         for (; at->write < txn->write_count; at->write++) {
             const struct txn__logged_write *write = &txn->writes[at->write];
-            if (chunk->count == chunk->count_max ||
+            if (chunk->count >= count_max ||
                 (chunk->count && chunk->bytes + write->value.len > TXN__MUTATE_BYTES_MAX))
                 return false;
+            if (at->write == 0)
+                txn__presplit_note(&chunk->presplit, txn);
             chunk->writes[chunk->count++] =
                 (struct txn__cell_write){ database, txn->timestamp, write };
             at->version++;
@@ -74,8 +84,8 @@ static void merge_runs(struct chunk *chunk, const uint16_t *starts, size_t runs)
  * a natural merge sort. It is stable, so a key's versions stay in the order of their timestamps. */
 static void sort_chunk(struct chunk *chunk)
 {
-    _Static_assert(TXN__MUTATIONS_MAX <= UINT16_MAX, "a position fits");
-    uint16_t starts[TXN__MUTATIONS_MAX + 1];
+    _Static_assert(ROWS_MAX <= UINT16_MAX, "a position fits");
+    uint16_t *starts = chunk->starts;
     size_t runs = 0;
     for (size_t i = 0; i < chunk->count; i++)
         if (!i || comes_before(&chunk->writes[i], &chunk->writes[i - 1]))
@@ -198,7 +208,10 @@ static CH_WAITS void apply_chunk(struct txn__lead *lead, struct chunk *chunk)
         ended++;
         at = (struct txn__place){ 0 };
     }
+    if (chunk->count > chunk->count_max)
+        ch_sim_probe(lead->env, "txlayer large commit applied in one call");
     sort_chunk(chunk);
+    txn__presplit_run(&chunk->presplit, lead->shard->tables);
     if (!put_until_done(lead, chunk))
         return;
     BASE_ASSERT(lead->shard->unwritten == first); /* A1: only this fiber retires batches */
@@ -257,10 +270,12 @@ static void run_applier(void *arg)
     CH_FIBER_ENTRY();
     ch_work_for_writers();
     struct txn__lead *lead = arg;
-    struct chunk chunk = { .writes = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.writes)),
-                           .spare = base_calloc(TXN__MUTATIONS_MAX, sizeof(*chunk.spare)),
+    struct chunk chunk = { .writes = base_malloc(ROWS_MAX * sizeof(*chunk.writes)),
+                           .spare = base_malloc(ROWS_MAX * sizeof(*chunk.spare)),
+                           .starts = base_malloc((ROWS_MAX + 1) * sizeof(*chunk.starts)),
                            .count_max = ch_sim_threshold(lead->env, "txlayer rows of a write", 32,
                                                          TXN__MUTATIONS_MAX) };
+    txn__presplit_init(&chunk.presplit, lead->env, lead->bulk.least);
     while (!lead->closed && !ch_cancelled()) {
         if (txn__apply_is_stale(lead))
             skip_stale(lead);
@@ -282,8 +297,10 @@ static void run_applier(void *arg)
         if (lead->untold)
             tell(lead);
     }
+    txn__presplit_free(&chunk.presplit);
     free(chunk.writes);
     free(chunk.spare);
+    free(chunk.starts);
 }
 
 struct base_status txn__apply_start(struct txn__lead *lead)

@@ -24,6 +24,8 @@ static CH_WAITS const struct txn__logged_write *written_twice(const struct txn__
                                                               struct base_arena *arena)
 {
     size_t mask = 7;
+    if (txn__logged_ascending(txn) == txn->write_count)
+        return NULL;
     while (mask < 2 * txn->write_count)
         mask = 2 * mask + 1;
     const struct txn__logged_write **slots =

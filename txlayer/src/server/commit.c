@@ -141,7 +141,10 @@ static CH_WAITS void enter(struct txn__lead *lead, struct txn__flight *flight,
     base_buf_put_bytes(&flight->body, ch_bytes_of(request->transaction));
     txn__logged_stamp(flight->body.data + from, timestamp);
     txn__ids_add(lead->flying, txn->id, flight->number);
-    txn__lead_note_writes(lead, txn, timestamp);
+    if (request->claims_range)
+        txn__lead_note_range(lead, txn, timestamp);
+    else
+        txn__lead_note_writes(lead, txn, timestamp);
 }
 
 /* The lane keeps the claim from here on, whether the caller waits or not. */
@@ -151,6 +154,7 @@ static void prepare(struct txn__lead *lead, struct txn__flight *flight, struct t
     txn__step step = STRATA__TXLAYER__V1__STEP__INIT;
     request_t logged = *op->request;
     logged.frees = logged.yields = false; /* these are no part of the log's format */
+    logged.claims_range = false;
     logged.locker.len = 0;
     prepared.op = &logged;
     prepared.timestamp = op->claim->timestamp = op->timestamp;

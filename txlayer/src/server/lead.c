@@ -139,6 +139,23 @@ void txn__lead_note_writes(struct txn__lead *lead, const struct txn__logged *txn
         txn__conflict_add_all(lead->conflict, keys.at, keys.count, timestamp);
 }
 
+void txn__lead_note_range(struct txn__lead *lead, const struct txn__logged *txn, uint64_t timestamp)
+{
+    size_t ascending = txn__logged_ascending(txn);
+    struct txn__logged rest = *txn;
+    if (ascending >= lead->bulk.least) {
+        struct base_arena arena = { 0 };
+        txn__conflict_add_range(
+            lead->conflict, txn__full_key_in(&arena, txn->database, txn->writes[0].key),
+            txn__full_key_in(&arena, txn->database, txn->writes[ascending - 1].key), timestamp);
+        base_arena_free(&arena);
+        rest.writes += ascending;
+        rest.write_count -= ascending;
+        ch_sim_probe(lead->env, "txlayer writes noted as a range");
+    }
+    txn__lead_note_writes(lead, &rest, timestamp);
+}
+
 static CH_WAITS void take_rows(struct txn__lead *lead, const struct txn__logged *txn,
                                struct txn__version **versions)
 {

@@ -222,6 +222,9 @@ struct base_status txn__lead_take(struct txn__lead *lead,
 /* Adds a commit's writes to the conflict index. */
 void txn__lead_note_writes(struct txn__lead *lead, const struct txn__logged *txn,
                            uint64_t timestamp) CH_WAITS;
+/* The same, but its first writes become one range if they are many and ascend. */
+void txn__lead_note_range(struct txn__lead *lead, const struct txn__logged *txn,
+                          uint64_t timestamp) CH_WAITS;
 void txn__lead_ref(struct txn__lead *lead);
 void txn__lead_unref(struct txn__lead *lead);
 /* Ends the term at once. Nothing is acknowledged any more, and every waiter gets UNAVAILABLE. The

@@ -2,6 +2,7 @@
 #include "tables.h"
 
 #include "request.h"
+#include "tablet/split.h"
 
 void txn__full_key(struct base_bytes database, struct base_bytes key, struct base_buf *out)
 {
@@ -38,6 +39,14 @@ void txn__key_split(struct base_bytes full, struct base_bytes *row, struct base_
     size_t cut = full.len < TXN__ROW_KEY_MAX ? full.len : TXN__ROW_KEY_MAX;
     *row = base_bytes(full.data, cut);
     *qualifier = base_bytes(full.data + cut, full.len - cut);
+}
+
+struct base_status txn__data_split(struct txn__tables *tables, struct base_bytes full,
+                                   ch_time deadline)
+{
+    struct base_bytes row, qualifier;
+    txn__key_split(full, &row, &qualifier);
+    return tab_split_at(tables->client, tables->data_name, row, deadline);
 }
 
 struct base_status txn__tables_ensure(struct txn__tables *tables, const char *instance,

@@ -23,7 +23,7 @@
 
 enum {
     TXN__ROW_KEY_MAX = 4000, /* of a full key in the row key; the rest is the column's qualifier */
-    TXN__MUTATIONS_MAX = 2000, /* of one write to the table */
+    TXN__MUTATIONS_MAX = 2000, /* of one write to the table, unless all are of one commit */
     TXN__MUTATE_BYTES_MAX = 4 << 20,
     TXN__TABLE_CALL_MS = 5000,   /* deadline of one call that is tried again */
     TXN__TIMESTAMP_SCALE = 1000, /* cell timestamp = commit timestamp x this: whole ms */
@@ -62,6 +62,9 @@ struct txn__cell_write {
 struct base_status txn__data_put(struct txn__tables *tables, const struct txn__cell_write *writes,
                                  size_t count, bool reserve,
                                  ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* Splits the table so that a tablet begins with the row of this full key. */
+struct base_status txn__data_split(struct txn__tables *tables, struct base_bytes full,
+                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Reads seen[i] for keys[i] at a timestamp, i < *got. `keys` are sorted, distinct full keys. Values
  * are in `arena`. Stops before the values exceed bytes_max bytes, but reads at least one. */
 struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
