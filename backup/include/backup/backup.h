@@ -52,6 +52,7 @@ struct bak_progress {
     uint64_t chunks, new_chunks, new_bytes; /* new: written; their bytes are compressed */
     /* What `bytes` will be in the end. 0: it is not known, as in bak_create. */
     uint64_t total_bytes;
+    uint64_t total_rows; /* the same for `rows` */
 };
 struct bak_options {
     /* One part: "projects/P/databases/D" or "projects/P/instances/I/tables/T". Both NULL: all. */

@@ -1,6 +1,13 @@
 /* restore.c: reads a backup's chunks, to write them into a cell, or only to see that they are
- * whole. Each chunk is a page of the run, and any order is good. A database's pages go to a fill
- * (queryapi/fill.h). A table's go to table_fill.h. */
+ * whole. Each chunk is a page of the run. A database's pages go to a fill (queryapi/fill.h). A
+ * table's go to table_fill.h.
+ *
+ * Several chunks are read at once, but each tablet gets its rows in key order, because its files
+ * then need no merge (ADR 0056). A database has one log, so its chunks are one series. A large
+ * table is split into *stripes* of consecutive chunks, which are written side by side. */
+#include <sys/param.h>
+
+#include "chassis/sim.h"
 #include "part.h"
 #include "queryapi/fill.h"
 #include "resources.h"
@@ -8,13 +15,13 @@
 #include "table_fill.h"
 #include "work.h"
 
-enum { CLONE_WORKERS = 2 };
+enum { CLONE_WORKERS = 2, STRIPE_CHUNKS_MIN = 16 };
 
 struct reading {
     struct bak__work work;
     struct bak_store *store;
     bak_part **parts;
-    size_t count, part, chunk; /* the next chunk */
+    size_t count, part, turn; /* the next chunk; a part's stripes take turns */
     /* Unless it only verifies: */
     const struct bak_cell *cell;
     const struct bak_restore *restore;
@@ -53,23 +60,39 @@ static void work_init(struct bak__work *work, struct ch_env *env, const struct b
 struct chunk {
     size_t part;
     const uint8_t *digest;
+    bool begins_stripe; /* It is the first chunk of a stripe other than the part's first. */
 };
+
+static size_t stripes_of(const struct reading *r, const bak_part *part)
+{
+    size_t least = ch_sim_threshold(r->work.env, "backup chunks of a stripe", 1, STRIPE_CHUNKS_MIN);
+    return part->table ? MAX(1, MIN(BAK__WORKERS, part->chunks.len / BAK__DIGEST / least)) : 1;
+}
 
 /* It leaves the reading to the sink, so that the workers do that side by side. */
 static struct base_status chunk_choose(void *self, struct qry_page *page)
 {
     struct reading *r = self;
-    for (; r->part < r->count && r->chunk * BAK__DIGEST >= r->parts[r->part]->chunks.len; r->part++)
-        r->chunk = 0;
+    for (; r->part < r->count && r->turn * BAK__DIGEST >= r->parts[r->part]->chunks.len; r->part++)
+        r->turn = 0;
     page->last = r->part == r->count;
     if (page->last)
         return BASE_STATUS_OK;
+    const bak_part *part = r->parts[r->part];
+    size_t chunks = part->chunks.len / BAK__DIGEST, stripes = stripes_of(r, part);
+    size_t stripe = r->turn % stripes, place = r->turn++ / stripes;
+    /* The first stripes have one chunk more than the others. */
+    size_t at = stripe * (chunks / stripes) + MIN(stripe, chunks % stripes) + place;
+    BASE_ASSERT(at < chunks);
     struct chunk *chunk = page->items = BASE_NEW(&page->arena, struct chunk);
-    *chunk = (struct chunk){ r->part, r->parts[r->part]->chunks.data + r->chunk++ * BAK__DIGEST };
+    *chunk = (struct chunk){ .part = r->part,
+                             .digest = part->chunks.data + at * BAK__DIGEST,
+                             .begins_stripe = stripe > 0 && place == 0 };
+    page->series = r->part * BAK__WORKERS + stripe;
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status rows_take(struct reading *r, size_t index,
+static CH_WAITS struct base_status rows_take(struct reading *r, const struct chunk *chunk,
                                              struct base_bytes bytes, struct qry_page *page)
 {
     struct base_bytes rest = bytes, key, value;
@@ -81,10 +104,11 @@ static CH_WAITS struct base_status rows_take(struct reading *r, size_t index,
     page->bytes = bytes.len;
     for (size_t i = 0; i < page->count; i++)
         bak__row_take(&bytes, &rows[i].key, &rows[i].value);
-    if (r->parts[index]->table)
-        return r->cell ? bak__table_page(&r->tables[index], page) : BASE_STATUS_OK;
+    if (r->parts[chunk->part]->table)
+        return r->cell ? bak__table_page(&r->tables[chunk->part], page, chunk->begins_stripe)
+                       : BASE_STATUS_OK;
     BASE_TRY(qry_fill_page_check(page));
-    return r->cell ? qry_fill_page(&r->fills[index], page) : BASE_STATUS_OK;
+    return r->cell ? qry_fill_page(&r->fills[chunk->part], page) : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status chunk_take(void *self, struct qry_page *page)
@@ -96,7 +120,7 @@ static CH_WAITS struct base_status chunk_take(void *self, struct qry_page *page)
         return BASE_STATUS_OK;
     struct base_status status = bak__chunk_get(r->store, chunk->digest, &bytes);
     if (!base_failed(status))
-        status = rows_take(r, chunk->part, base_buf_bytes(&bytes), page);
+        status = rows_take(r, chunk, base_buf_bytes(&bytes), page);
     base_buf_free(&bytes);
     return base_status_wrap(status, "%.*s", BASE_FMT(ch_bytes_of(r->parts[chunk->part]->name)));
 }

@@ -2,7 +2,11 @@
  * outcome of an attempt whose answer was lost. */
 #include "table_fill.h"
 
+#include "chassis/sim.h"
 #include "part.h"
+#include "tablet/split.h"
+
+enum { SPLIT_S = 10 };
 
 typedef struct base_status attempt_fn(struct bak__table_fill *fill, struct tab_marking m,
                                       struct tab_mark mark, const struct qry_page *page);
@@ -95,8 +99,24 @@ static CH_WAITS struct base_status try_page(struct bak__table_fill *fill, struct
     return BASE_STATUS_OK;
 }
 
-struct base_status bak__table_page(struct bak__table_fill *fill, struct qry_page *page)
+/* A split only saves merges, so the rows are written whatever becomes of it. */
+static CH_WAITS struct base_status try_split(struct bak__table_fill *fill, struct tab_marking m,
+                                             struct tab_mark mark, const struct qry_page *page)
 {
+    const struct txn_row *first = page->items;
+    BASE_TRY(owner_check(fill, mark));
+    if (first->key.len &&
+        base_status_drop(tab_split_at(fill->cell->tablet, ch_bytes_of(fill->part->name), first->key,
+                                      ch_in(m.env, SPLIT_S * CH_S))) == BASE_OK)
+        ch_sim_probe(m.env, "backup table split for a stripe");
+    return BASE_STATUS_OK;
+}
+
+struct base_status bak__table_page(struct bak__table_fill *fill, struct qry_page *page, bool splits)
+{
+    BASE_TRY(qry_page_await_turn(page));
+    if (splits)
+        BASE_TRY(repeat(fill, try_split, page));
     return repeat(fill, try_page, page);
 }
 

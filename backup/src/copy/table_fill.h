@@ -23,9 +23,11 @@ struct bak__table_fill {
 
 /* Creates the table, or takes it over. ALREADY_EXISTS: the table is not this restore's. */
 struct base_status bak__table_begin(struct bak__table_fill *fill) CH_WAITS BASE_MUST_CHECK;
-/* The items are struct txn_row. Here and below, NOT_FOUND or CANCELLED: the run is fenced. */
-struct base_status bak__table_page(struct bak__table_fill *fill,
-                                   struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
+/* The items are struct txn_row. It writes the pages of a series in their order. `splits`: it first
+ * tries to make the page's first row begin a tablet. Here and below, NOT_FOUND or CANCELLED: the
+ * run is fenced. */
+struct base_status bak__table_page(struct bak__table_fill *fill, struct qry_page *page,
+                                   bool splits) CH_WAITS BASE_MUST_CHECK;
 /* Makes the table whole. */
 struct base_status bak__table_finish(struct bak__table_fill *fill) CH_WAITS BASE_MUST_CHECK;
 

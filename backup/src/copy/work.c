@@ -8,7 +8,7 @@ static void tell(const struct qry_run *run)
         work->options->tell(work->options->self,
                             &(struct bak_progress){ run->done, run->bytes, run->pages,
                                                     run->new_pages, work->new_bytes,
-                                                    run->total_bytes });
+                                                    run->total_bytes, run->total });
 }
 
 static void note(const struct qry_run *run, const char *text)

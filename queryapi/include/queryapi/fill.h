@@ -10,7 +10,7 @@
  *    A repair needs those of the indexes, which then also come in one commit after all pages.
  * 4. The destination keeps its own retention, because writing that row would end its history.
  * 5. A run can outlive a recovery, which loses acknowledged commits. So it looks up the first and
- *    the last row of each page before it finishes.
+ *    the last row of each commit before it finishes.
  * 6. Removing the mark is the last step. The repair of indexes and the listing for background work
  *    come before it, so a run that ends early leaves work that the next run finishes. */
 #ifndef QUERYAPI_FILL_H
@@ -56,7 +56,8 @@ struct qry_fill {
 struct base_status qry_fill_begin(struct qry_fill *fill) CH_WAITS BASE_MUST_CHECK;
 /* DATA_LOSS: the page is of a database that was being filled, which 1.1.0 backs up as any other. */
 struct base_status qry_fill_page_check(const struct qry_page *page) BASE_MUST_CHECK;
-/* A sink for pages of struct txn_row, each in the order of keys. NOT_FOUND: the run is fenced. */
+/* A sink for pages of struct txn_row, each in the order of keys. It commits the pages of a series
+ * in their order. NOT_FOUND: the run is fenced. */
 struct base_status qry_fill_page(void *fill, struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
 /* The database becomes live. DATA_LOSS: rows that were written are gone. */
 struct base_status qry_fill_finish(struct qry_fill *fill) CH_WAITS BASE_MUST_CHECK;

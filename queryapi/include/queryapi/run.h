@@ -88,7 +88,9 @@ struct qry_page {
     void *items;             /* whatever the source and the sink agree on */
     size_t count;            /* this and `bytes` become progress when the sink has returned */
     uint64_t bytes;
-    bool last; /* set by the source. Any page may be empty. */
+    bool last;       /* set by the source. Any page may be empty. */
+    uint64_t series; /* The source gives the same number to pages that must keep their order. */
+    struct qry_turn *turn; /* private */
 };
 struct qry_stage {
     struct base_status (*call)(void *self, struct qry_page *page) CH_WAITS_SLOT;
@@ -101,8 +103,12 @@ struct qry_stage {
 #define QRY_READ_AHEAD SIZE_MAX
 struct base_status qry_run_pages(struct qry_run *run, struct qry_stage source,
                                  struct qry_stage sink, size_t workers) CH_WAITS BASE_MUST_CHECK;
-/* The same with a scan as the source, at `timestamp` or with 0 at each page's present. The items
- * are struct txn_row. */
+/* A sink with several workers calls this before the part of its work that must keep the order. It
+ * waits until the sink has returned for all earlier pages of the series, and fails if any page has
+ * failed. */
+struct base_status qry_page_await_turn(const struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
+/* Like qry_run_pages with a scan as the source, at `timestamp` or with 0 at each page's present.
+ * The items are struct txn_row, and all pages are one series. */
 struct base_status qry_run_rows(struct qry_run *run, const char *database, uint64_t timestamp,
                                 struct txn_scan scan, struct qry_stage sink,
                                 size_t workers) CH_WAITS BASE_MUST_CHECK;

@@ -7,6 +7,7 @@
 #include "base/search.h"
 #include "build/backfill.h"
 #include "build/build.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
@@ -17,6 +18,10 @@
 #define RETENTION_ROW BASE_BYTES_LIT("\0retention") /* txn_retention_set */
 
 enum { RELEASE_S = 5, LIST_S = 60, PROBES_AT_ONCE = TXN_GET_MAX / TXN_VALUE_MAX };
+/* A shard's leader takes the next bulk commit while fewer than 16,000 rows are unapplied. With
+ * smaller commits than that, the log and the data table therefore work at the same time. */
+enum { COMMIT_ROWS = 12000 };
+enum { ROWS_A_LOOK = 256 }; /* Reading the clock costs more than taking a row as it is. */
 
 /* One commit of a fill. */
 struct step {
@@ -26,6 +31,7 @@ struct step {
     struct qry_database database;
     struct qry_state state;
     bool repaired;
+    bool *has_written; /* A step that writes a page's rows sets it. */
 };
 
 /* Takes the status of a run that is fenced, and returns the cancellation if there is one. */
@@ -170,10 +176,11 @@ static CH_WAITS struct base_status try_write(struct step *s)
     }
     if (!count)
         return BASE_STATUS_OK;
+    s->state.commit.claims_range = true; /* The database refuses clients' writes. */
     BASE_TRY(is_staged(fill)
                  ? txn_stage_write(d.txn, d.name, fill->generation, rows, count, d.deadline)
                  : qry_database_write(d, s->state.commit, rows, count));
-    fill->run->new_pages++;
+    *s->has_written = true;
     return BASE_STATUS_OK;
 }
 
@@ -225,6 +232,24 @@ static void probe_add(struct qry_fill *fill, struct base_bytes key)
                                                  : base_bytes_dup(arena, key) };
 }
 
+static CH_WAITS struct base_status rows_write(struct qry_fill *fill, const struct txn_write *writes,
+                                              size_t count)
+{
+    size_t most = ch_sim_threshold(fill->run->cluster.env, "queryapi rows of a fill's commit", 8,
+                                   COMMIT_ROWS);
+    size_t each = howmany(count, howmany(count, most));
+    bool has_written = false;
+    for (size_t at = 0; at < count; at += each) {
+        struct step step = { fill, writes + at, MIN(each, count - at),
+                             .has_written = &has_written };
+        probe_add(fill, step.rows[0].key.key);
+        probe_add(fill, step.rows[step.count - 1].key.key);
+        BASE_TRY(step_run(step, try_write));
+    }
+    fill->run->new_pages += has_written;
+    return BASE_STATUS_OK;
+}
+
 struct base_status qry_fill_page_check(const struct qry_page *page)
 {
     const struct txn_row *first = page->items;
@@ -261,15 +286,16 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
             last_add(fill, &row);
         else
             writes[count++] = (struct txn_write){ .key.key = row.key, .value = row.value };
-        ch_yield_if_long();
+        if (fill->change || fill->moves || i % ROWS_A_LOOK == 0)
+            ch_yield_if_long();
     }
     if (!count)
         return BASE_STATUS_OK;
+    /* Rows that reach a tablet in key order leave files that need no merge. */
+    BASE_TRY(qry_page_await_turn(page));
     if (fill->run->project.len)
         BASE_TRY(ch_quota_write(0, true));
-    probe_add(fill, writes[0].key.key);
-    probe_add(fill, writes[count - 1].key.key);
-    return step_run((struct step){ fill, writes, count }, try_write);
+    return rows_write(fill, writes, count);
 }
 
 /* ---- ending ---- */

@@ -4,10 +4,13 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include <bsd/sys/queue.h>
+
 #include "chassis/context.h"
 #include "chassis/background.h"
 #include "chassis/env.h"
 #include "chassis/proto.h"
+#include "chassis/sim.h"
 #include "records.h"
 #include "entity/rows.h"
 #include "queryapi/ended_ids.h"
@@ -199,11 +202,40 @@ struct flow {
     size_t workers;
     struct ch_mutex reading, writing; /* the second only if it reads ahead */
     bool drained;
-    struct base_status failure; /* the first one. The run may go on with other work. */
+    struct base_status failure;   /* the first one. The run may go on with other work. */
+    TAILQ_HEAD(, qry_turn) turns; /* These are the pages in flight, in the order of the source. */
+    struct ch_cond turn_ended;
 };
 
+struct qry_turn {
+    TAILQ_ENTRY(qry_turn) link;
+    struct flow *flow;
+    uint64_t series;
+};
+
+static bool is_first_of_series(const struct qry_turn *turn)
+{
+    const struct qry_turn *first = TAILQ_FIRST(&turn->flow->turns);
+    while (first->series != turn->series)
+        first = TAILQ_NEXT(first, link);
+    return first == turn;
+}
+
+struct base_status qry_page_await_turn(const struct qry_page *page)
+{
+    if (!page->turn) /* The page is not from qry_run_pages. */
+        return BASE_STATUS_OK;
+    struct flow *f = page->turn->flow;
+    while (!is_first_of_series(page->turn)) {
+        ch_sim_probe(f->run->cluster.env, "queryapi page waited for its turn");
+        ch_cond_wait_always(&f->turn_ended); /* A cancellation ends the earlier pages too. */
+    }
+    return base_status_copy(&f->failure);
+}
+
 /* Returns whether it has filled the page. */
-static CH_WAITS bool page_read(struct flow *f, struct qry_page *page, struct base_status *status)
+static CH_WAITS bool page_read(struct flow *f, struct qry_page *page, struct qry_turn *turn,
+                               struct base_status *status)
 {
     ch_mutex_lock_always(&f->reading);
     bool reads = !f->drained;
@@ -213,8 +245,14 @@ static CH_WAITS bool page_read(struct flow *f, struct qry_page *page, struct bas
             *status = qry_run_check(f->run);
         f->drained = f->drained || page->last || base_failed(*status);
     }
+    reads = reads && !base_failed(*status);
+    if (reads) {
+        *turn = (struct qry_turn){ .flow = f, .series = page->series };
+        TAILQ_INSERT_TAIL(&f->turns, turn, link);
+        page->turn = turn;
+    }
     ch_mutex_unlock(&f->reading);
-    return reads && !base_failed(*status);
+    return reads;
 }
 
 /* The workers queue for the mutex in the order of their pages. The check takes its turn too,
@@ -237,11 +275,14 @@ static void worker_run(void *arg)
     CH_FIBER_ENTRY();
     struct flow *f = arg;
     struct qry_page page = { 0 };
+    struct qry_turn turn;
     struct base_status status = BASE_STATUS_OK;
     ch_time began = ch_now(f->run->cluster.env);
-    while (page_read(f, &page, &status)) {
+    while (page_read(f, &page, &turn, &status)) {
         status = f->reads_ahead ? page_write_in_turn(f, &page) : f->sink.call(f->sink.self, &page);
-        if (base_failed(status))
+        TAILQ_REMOVE(&f->turns, &turn, link);
+        ch_cond_broadcast(&f->turn_ended);
+        if (base_failed(status)) /* The next page runs only after f->failure is set below. */
             break;
         qry_run_count(f->run, page.count, page.bytes);
         if (!f->drained)
@@ -262,6 +303,7 @@ struct base_status qry_run_pages(struct qry_run *run, struct qry_stage source,
                                  struct qry_stage sink, size_t workers)
 {
     struct flow f = { run, source, sink, workers == QRY_READ_AHEAD };
+    TAILQ_INIT(&f.turns);
     f.workers = f.reads_ahead ? 2 : workers;
     if (workers == 1)
         worker_run(&f);

@@ -384,6 +384,46 @@ Test(backup_faults, a_restore_that_has_lost_written_rows_does_not_finish)
     tell(rows_lost, 1);
 }
 
+/* A large chunk takes several commits. A recovery can lose one between others that survive. */
+enum { MANY_ROWS = 30000 };
+
+static CH_WAITS void write_many(const char *database, int from, int to, bool is_delete)
+{
+    uint64_t id[2] = { 1, ++next_id }, at;
+    struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, (size_t)(to - from));
+    for (int i = from; i < to; i++)
+        writes[i - from] =
+            (struct txn_write){ .key.key = base_bytes_str(base_arena_printf(&arena, "r%05d", i)),
+                                .is_delete = is_delete };
+    struct txn_commit commit = { .writes = writes,
+                                 .write_count = (size_t)(to - from),
+                                 .idempotency_id = base_bytes(id, sizeof(id)) };
+    OK(txn_commit(client, inner_name(database), &commit, soon(), &at));
+}
+
+static void lose_middle(void *self, const struct bak_progress *progress)
+{
+    CH_FIBER_ENTRY();
+    write_many(COPY, MANY_ROWS / 4, MANY_ROWS / 4 * 3, true);
+}
+
+static void middle_lost(void *arg)
+{
+    CH_FIBER_ENTRY();
+    write_many(SHOP, 0, MANY_ROWS, false);
+    const char *name = back_up(SHOP);
+    bak_manifest *manifest;
+    OK(bak_manifest_read(store, name, &arena, &manifest));
+    cr_assert_eq(manifest->parts[0]->chunks.len, 32, "the rows are not in one chunk");
+    struct bak_restore restore = { { SHOP, .tell = lose_middle }, COPY };
+    FAILS_WITH(BASE_DATA_LOSS, "with --resume", bak_restore(store, &cell, name, &restore));
+}
+
+Test(backup_faults, a_restore_that_has_lost_a_part_of_a_chunk_does_not_finish)
+{
+    tell(middle_lost, 1);
+}
+
 static void never_reached(void *arg)
 {
     CH_FIBER_ENTRY();

@@ -1,5 +1,5 @@
 # A whole cell on the simulated world.
-if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND TARGET txlayer_core AND TARGET queryapi_core AND TARGET history_checker)
+if(TARGET backup_core AND TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND TARGET txlayer_core AND TARGET queryapi_core AND TARGET history_checker)
   set(here ${CMAKE_CURRENT_LIST_DIR})
   set(model ${CMAKE_SOURCE_DIR}/tests/layer/queryapi)
   strata_test(sim_cell SOURCES ${here}/test_cell.c ${here}/test_recover_shard.c ${here}/test_outage.c ${here}/test_full.c ${here}/test_machines.c ${here}/cell_world.c ${here}/cell_jobs.c ${here}/cell_process.c ${here}/cell_api.c
@@ -9,12 +9,12 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
     ${here}/cell_level.c ${here}/cell_partial.c ${here}/cell_endpoints.c ${here}/test_partial.c ${here}/test_stalls.c
     ${here}/test_recover_machines.c ${here}/test_recover_table.c ${here}/recover_faults.c ${here}/recover_writes.c ${here}/recover_backup.c
     ${here}/cell_past.c ${here}/test_history.c ${here}/test_late_writes.c ${here}/recover_history.c
-    ${here}/test_answers.c ${here}/answers_writers.c ${here}/answers_shortcuts.c
+    ${here}/test_answers.c ${here}/answers_writers.c ${here}/answers_shortcuts.c ${here}/test_restores.c ${here}/restores_readers.c
     ${model}/model.c ${model}/model_json.c ${model}/model_checks.c ${model}/bed_calls.c
-    DEPS clustermgr_core queryapi_core queryapi_checker txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
+    DEPS backup_core clustermgr_core queryapi_core queryapi_checker txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
          history_checker excused base proto_firestore_admin_v1 proto_health
     PRIVATE_OF chassis queryapi LABEL sim TIMEOUT 1200
-    SEEDED a_swarm_of_faults answers_agree_with_the_model FEW_SEEDS 1
+    SEEDED a_swarm_of_faults answers_agree_with_the_model a_restore_equals_its_backup FEW_SEEDS 1
     SLOW_CASES shards_are_recovered zones_and_a_swarm_of_faults shards_split_and_merge_in_a_swarm_of_faults
            databases_are_deleted_in_a_swarm_of_faults a_large_machine_in_a_swarm_of_faults long_walks_in_a_swarm_of_faults
            hot_keys_in_a_swarm_of_faults hot_keys_queue_in_fair_weather history_files_in_a_swarm_of_faults
@@ -26,5 +26,5 @@ if(TARGET clustermgr_core AND TARGET blockstore_core AND TARGET tablet_core AND 
            a_late_write_* a_replay_* two_of_three_machines_are_lost one_of_two_machines_is_lost the_only_machine_has_a_damaged_log)
   target_compile_definitions(sim_cell PRIVATE CELL_JOBS_DIR="${CMAKE_SOURCE_DIR}/jobs" CELL_LEVEL="${STRATA_LEVEL}")
   target_include_directories(sim_cell PRIVATE ${model})
-  target_link_options(sim_cell PRIVATE LINKER:--wrap=ch_process_each LINKER:--wrap=tab_put_cells)
+  target_link_options(sim_cell PRIVATE LINKER:--wrap=ch_process_each LINKER:--wrap=tab_put_cells LINKER:--wrap=bak__ends_chunk)
 endif()

@@ -11,7 +11,7 @@
  * test_*.c; and the loads, each with its model and its checks: cell_bank.c, cell_items.c,
  * cell_lists.c, cell_registers.c, cell_rows.c, cell_tasks.c, cell_indexes.c, cell_wide.c,
  * cell_databases.c, cell_hot_lists.c, cell_counters.c, cell_past.c. answers.h has the parts of
- * test_answers.c. */
+ * test_answers.c, and restores.h those of test_restores.c. */
 #ifndef CELL_H
 #define CELL_H
 
@@ -92,7 +92,8 @@ struct cell_options {
     bool stays_old; /* the same, but only a recovery of machines raises it */
     /* The retention of a world whose limits bring history files within seconds; 0: it is none. */
     int64_t history_s;
-    bool thresholds; /* The seed also draws those of ch_sim_threshold. */
+    bool thresholds;    /* The seed also draws those of ch_sim_threshold. */
+    bool no_statistics; /* The queryservers write no entities of their own. */
 };
 
 struct cell {

@@ -142,6 +142,8 @@ static Strata__Clustermgr__V1__JobSpec *job_load(size_t i)
         spec->args[spec->n_args++] = ch_data_str("--ttl-every=2s");
     if (cell.options.loads & LOAD_DATABASES && strcmp(changes[i].job, "queryserver") == 0)
         spec->args[spec->n_args++] = ch_data_str("--collect-every=2s");
+    if (cell.options.no_statistics && strcmp(changes[i].job, "queryserver") == 0)
+        spec->args[spec->n_args++] = ch_data_str("--statistics-every=0s");
     if (cell.options.zones && changes[i].knows_zones)
         spec->args[spec->n_args++] = ch_data_str("--zones=/zones");
     if ((cell.options.zones || cell.options.machines == 1) && spec->group)
