@@ -30,6 +30,8 @@ struct backing {
     uint64_t estimate; /* of the bytes, for work that does not know its total */
     ch_time begun;
     bool json, yes;
+    bool fills;     /* It is a restore or a clone. */
+    bool has_begun; /* The restore or clone may have written something. */
 };
 
 /* ---- progress ---- */
@@ -48,6 +50,9 @@ static void tell(void *self, const struct bak_progress *progress)
     snprintf(note, sizeof(note), "%" PRIu64 " %s%s", progress->rows,
              progress->rows == 1 ? "row" : "rows",
              b->estimate >= progress->bytes ? "; the total is an estimate" : "");
+    if (b->fills)
+        b->bar.share_done = cli_fill_share(progress->rows, progress->total_rows, progress->bytes,
+                                           progress->total_bytes);
     cli_progress_update(&b->bar, (double)progress->bytes,
                         (double)(progress->total_bytes ? progress->total_bytes : b->estimate),
                         note);
@@ -417,6 +422,7 @@ static CH_WAITS struct base_status mark_set(void *self)
 {
     struct backing *b = self;
 
+    b->has_begun = true;
     return cli_name_set(b->cli, b->mark, BASE_BYTES_LIT("begun"));
 }
 
@@ -428,7 +434,31 @@ static CH_WAITS struct base_status replacement_confirm(void *self)
     missing_note(b, name);
     if (!cli_agreed(b->yes, "%s loses its present entities, indexes and settings", name))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
+    b->has_begun = true;
     return BASE_STATUS_OK;
+}
+
+/* After Ctrl-C the status would name whichever call was under way. The user needs the state. */
+static CH_WAITS struct base_status run_fill(struct backing *b, const struct verb *verb)
+{
+    b->fills = true;
+    b->has_begun = b->options.resume;
+    struct base_status status = verb->run(b);
+
+    if (!base_failed(status) || !ch_cancelled())
+        return status;
+    base_status_free(&status);
+    if (!b->has_begun)
+        return base_status_make(BASE_CANCELLED, "interrupted. Nothing was written");
+    if (b->options.replace)
+        return base_status_make(BASE_CANCELLED,
+                                "interrupted. The database keeps its present data, unless the last "
+                                "commit was already sent. To replace it, repeat the command");
+    return base_status_make(
+        BASE_CANCELLED,
+        "interrupted. The %s is unfinished: its databases refuse writes, and backups leave its "
+        "databases and tables out. To finish it, run: %s",
+        verb->name, b->options.options.origin.resume);
 }
 
 /* A name says that the same command has begun. Without it, an empty destination may never have been
@@ -447,10 +477,10 @@ static CH_WAITS struct base_status run_marked(struct backing *b, const struct ve
     b->options.begins = b->options.replace ? replacement_confirm : mark_set;
     b->options.self = b;
     if (b->options.replace)
-        return verb->run(b);
+        return run_fill(b, verb);
     BASE_TRY(cli_name_get(b->cli, b->mark, &begun));
     b->options.marked_only = b->options.resume && begun.len == 0;
-    BASE_TRY(verb->run(b));
+    BASE_TRY(run_fill(b, verb));
     return base_status_unless(cli_name_delete(b->cli, b->mark), BASE_NOT_FOUND);
 }
 

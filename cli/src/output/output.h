@@ -97,7 +97,12 @@ struct cli_progress {
     const char *unit; /* "entities"; NULL: bytes */
     ch_time began, shown;
     double first; /* what was done at the first update, which does not count for the rate */
+    /* The caller may set this share of the work before an update, if the amounts misjudge it. */
+    double share_done;
 };
+/* The share of a restore's or a clone's work that is done; 0: a total is not known. Index rows come
+ * last, and are small. So neither the bytes nor the rows alone tell how much time is left. */
+double cli_fill_share(uint64_t rows, uint64_t total_rows, uint64_t bytes, uint64_t total_bytes);
 /* Cheap enough to call often. `total` 0: it is not known. `note` may be NULL. */
 void cli_progress_update(struct cli_progress *progress, double done, double total,
                          const char *note);

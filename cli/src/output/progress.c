@@ -45,10 +45,23 @@ const char *cli_progress_text(const struct cli_progress *progress, double done, 
             cli_noun(arena, (uint64_t)(total >= done ? total : done), progress->unit));
     if (rate > 0)
         text = base_arena_printf(arena, "%s, %s/s", text, amount_text(progress, rate, arena));
-    if (rate > 0 && total > done)
-        text = base_arena_printf(arena, "%s, %s left", text,
-                                 duration_text((total - done) / rate, arena));
-    return text;
+    if (rate <= 0 || total <= done)
+        return text;
+    double share = progress->share_done;
+    double left = share > 0 ? seconds * (1 - share) / share : (total - done) / rate;
+
+    return base_arena_printf(arena, "%s, %s left", text, duration_text(left, arena));
+}
+
+double cli_fill_share(uint64_t rows, uint64_t total_rows, uint64_t bytes, uint64_t total_bytes)
+{
+    /* A row costs the servers about as much as so many of its bytes. */
+    const double row_bytes = 32;
+
+    if (!total_rows || !total_bytes || rows > total_rows || bytes > total_bytes)
+        return 0;
+    return ((double)bytes + row_bytes * (double)rows) /
+           ((double)total_bytes + row_bytes * (double)total_rows);
 }
 
 /* The bar is written to the descriptor, because stderr escapes the controls that it needs. A line

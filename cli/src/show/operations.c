@@ -174,6 +174,10 @@ static CH_WAITS struct base_status end_await(struct cli *cli, const char *id,
         if (total == 0 && (*record)->bytes) /* an estimate */
             total = done * (double)(*record)->total_bytes / (double)(*record)->bytes;
         bar.unit = bar.unit ? bar.unit : cli_str(cli, (*record)->unit);
+        if (base_bytes_eq_str(ch_bytes_of((*record)->kind), "restore") ||
+            base_bytes_eq_str(ch_bytes_of((*record)->kind), "clone"))
+            bar.share_done = cli_fill_share((*record)->done, (*record)->total, (*record)->bytes,
+                                            (*record)->total_bytes);
         cli_progress_update(&bar, done, total,
                             (*record)->waits_for.len ? waiting_text(arena, *record) : NULL);
     } while (cli_poll(cli, WATCH_MS, CH_NEVER));

@@ -47,6 +47,15 @@ shows '' put Order/3 '{}' --database blog
 shows '' check
 shows 'operation=restore-' audit --resource $shop
 
+# An interrupted restore says what it leaves, and its command finishes the work.
+copy=projects/p/databases/copy
+"$strata" backup restore "$vault" --database $shop --as $copy --rate 1 2>"$dir/said" &
+soon Order gql 'SELECT __key__' --database copy
+kill $!
+wait $! && fail 'an interrupted restore succeeds'
+grep -q 'interrupted. The restore is unfinished.* run: strata backup restore .* --resume$' "$dir/said" || fail "it said: $(cat "$dir/said")"
+shows restored backup restore "$vault" --database $shop --as $copy --resume
+
 # A database's own mark suffices to resume it. Another zone knows nothing else of the first command.
 for id in shop blog; do shows '' database delete $id --yes; done
 refuses 'no such restore' backup restore "$vault" --database $shop --resume

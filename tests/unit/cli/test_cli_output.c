@@ -169,6 +169,11 @@ Test(progress, the_text_has_total_rate_and_time_left)
     same(cli_progress_text(&rows, 500, 400, 10, &arena), "500 rows, 50/s");
     same(cli_progress_text(&bytes, 3 << 20, 6 << 20, 2, &arena),
          "3.0 MiB of 6.0 MiB, 1.5 MiB/s, 2 s left");
+    /* The entities of a restore are half of its bytes, but only a seventh of its rows. */
+    bytes.share_done = cli_fill_share(3 << 20, 21 << 20, 800 << 20, 1600 << 20);
+    same(cli_progress_text(&bytes, 800 << 20, 1600 << 20, 20, &arena),
+         "800.0 MiB of 1.6 GiB, 40.0 MiB/s, 31 s left");
+    cr_assert_eq(cli_fill_share(5, 0, 5, 10), 0);
     rows.first = 300; /* a resumed job */
     same(cli_progress_text(&rows, 350, 400, 10, &arena), "350 of 400 rows, 5/s, 10 s left");
 }
