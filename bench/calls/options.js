@@ -22,9 +22,13 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
     --rounds 3, --seconds 3
   --suites vectors                find_nearest among --rows 20000 vectors of 768 dimensions, with the flags of orders. Operations: load, nearest
+  --suites restore                the load, backup, restore and check of --rows 10000000 orders, with reads after each. It takes these:
+    --wait 60                       seconds of lookups right after the load
+    --rounds 3, --seconds 3         of the reads at rest
   --suites steady                 the orders while and after they are updated. It takes --generator, --cache-bytes, --postgres and these:
     --phases beside,after,queue,sessions  or some; or long, in which every build has the short retention;
-                                    or writes, the CPU time and bytes of a load and of updates, whose default is --updates 1
+                                    or writes, the CPU time and bytes of a load and of updates, whose default is --updates 1;
+                                    or latency, of reads at a light rate, whose defaults are --updates 2, --wait 60 and --seconds 20
     --operations all                or some reads: lookup, query, top, count, sum, export
     --pitr NAME,...                 the builds with point-in-time recovery. A DIR may take part under several names
     --short NAME,...                the builds with the short retention
@@ -95,9 +99,11 @@ const LARGE_OPERATIONS = new Map([
   ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'join', 'export', 'update', 'index', 'ranked']],
   ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
   ['vectors', ['load', 'nearest']],
+  ['restore', ['lookup', 'query', 'count', 'sum']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
 const VECTORS_DEFAULTS = { rows: '20000' }, WRITES_DEFAULTS = { updates: '1' };
+const LATENCY_DEFAULTS = { updates: '2', wait: '60', seconds: '20' }, RESTORE_DEFAULTS = { rows: '10000000', wait: '60' };
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
 const COUNT = '[1-9]\\d*', list = words => `(${words.join('|')})(,(${words.join('|')}))*`;
@@ -109,7 +115,7 @@ const FORMS = {
   rows: `${COUNT}00`, 'value-bytes': COUNT, 'table-rows': `${COUNT}00`, 'table-value-bytes': COUNT, 'cache-bytes': `|${COUNT}`,
   queryservers: '1|2', forwarded: 'yes|no', postgres: 'yes|no', resting: 'stopped|running',
   ...Object.fromEntries(Object.keys(STEADY_NUMBERS).map(name => [name, COUNT])),
-  phases: `long|writes|${list(STEADY_LISTS.phases.split(','))}`, updates: list([COUNT]), tasks: list([`${COUNT}00`]),
+  phases: `long|writes|latency|${list(STEADY_LISTS.phases.split(','))}`, updates: list([COUNT]), tasks: list([`${COUNT}00`]),
 };
 
 function parseSteady(options) {
@@ -125,14 +131,14 @@ function parseSteady(options) {
 function parse() {
   const { values, positionals } = parseArgs({
     options: Object.fromEntries(Object.keys(DEFAULTS).map(name => [name, { type: 'string' }])), allowPositionals: true });
-  const large = LARGE_OPERATIONS.get(values.suites), isSteady = values.suites === 'steady';
+  const large = LARGE_OPERATIONS.get(values.suites), isSteady = values.suites === 'steady', isRestore = values.suites === 'restore';
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
   const options = {
     ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...isSteady && STEADY_DEFAULTS,
     ...values.suites === 'vectors' && VECTORS_DEFAULTS, ...values.phases === 'writes' && WRITES_DEFAULTS,
-    ...values, isSteady, builds: positionals.map(parseBuild) };
+    ...values.phases === 'latency' && LATENCY_DEFAULTS, ...isRestore && RESTORE_DEFAULTS, ...values, isSteady, isRestore, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
-  const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady
+  const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady && !(isRestore && name === 'wait')
     : large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);
   if (excluded) throw new Error(`--${excluded} ${options.suites ? `does not go with --suites ${options.suites}` : 'needs --suites'}`);
   options.reloads = options.operations.split(',').includes('load');
@@ -152,6 +158,7 @@ function parse() {
   }
   for (const name of ['machines', 'rounds', 'seconds', 'rows', 'table-rows', 'cache-bytes', 'queryservers']) options[name] = Number(options[name]);
   if (isSteady) parseSteady(options);
+  if (isRestore && (options.data || options.sizes.length > 1)) throw new Error('--suites restore takes one number of --rows, and no --data');
   options.forwarded = options.forwarded === 'yes';
   if (!options.builds.length) throw new Error('name at least one directory');
   options.generator ||= options.builds.map(build => `${build.programs}/bench_calls`).findLast(file => fs.existsSync(file));

@@ -9,6 +9,7 @@ const CALLS = 'calls/run Strata=BUILD', BRIEF = '--rounds 1 --seconds 0.05';
 /** @type {Record<string, Benchmark>} */
 const BENCHMARKS = {
   steady: { command: `${CALLS} --suites steady --seconds 2`, small: `${BRIEF} --rows 200 --updates 2 --wait 1 --tasks 100,700 --session-seconds 1` },
+  latency: { command: `${CALLS} --suites steady --phases latency`, small: '--rows 200 --wait 1 --seconds 0.1' },
   writes: { command: `${CALLS} --suites steady --phases writes`, small: `${BRIEF} --rows 200 --wait 1` },
   orders: { command: `${CALLS} --suites orders --data DATA --operations load,lookup,query,count,sum,join,export,index`, small: `${BRIEF} --rows 200` },
   uncached: { command: `${CALLS} --suites orders --data DATA --operations lookup,query --cache-bytes 25165824`, small: `${BRIEF} --rows 200` },

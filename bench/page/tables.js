@@ -25,10 +25,10 @@ const reads = ({ steady }) => table(['CPU time', ...Object.values(READS)], SIDES
   [`${side}, ${title}`, ...Object.keys(READS).map(read => time(steady.median(`${side}: ${phase} ${read}`, 'CPU, us')))])));
 
 /** @type {Table} */
-function latency({ steady }) {
+function latency(results) {
   const small = ['lookup', 'query', 'top'];
   return table(['p50 / p99', ...small.map(read => READS[read])], SIDES.flatMap(side => ['after', 'beside'].map(phase => [`${side}, ${PHASES[phase]}`,
-    ...small.map(read => ['p50', 'p99'].map(p => time(steady.median(`${side}: ${phase} ${read}`, `light ${p}, us`))).join(' / '))])));
+    ...small.map(read => ['p50', 'p99'].map(p => time(results.latency.median(`${side}: light ${phase} ${read}`, `${p}, us`))).join(' / '))])));
 }
 
 /** @type {Table} */

@@ -12,6 +12,7 @@ const { PROJECT } = require('../strata');
 const { record } = require('./report');
 
 const COMMIT_ROWS = 20, WRITERS = 8, READERS = 32, POLLS_MAX = 100, TTL_EVERY_S = 2, ENDLESS_S = 1e6;
+const SMALL_READS = ['lookup', 'query', 'top'];
 
 // The generator's checks depend on these. suite.js sets `repricedSince` once every order has been updated.
 // A side has `answers` during a round of reads without writers.
@@ -39,12 +40,9 @@ async function watchCores(side, seconds) {
 
 // The writers' CPU time is not subtracted, because it falls beside reads: their batches grow.
 async function measureRead(side, read) {
-  const light = ['lookup', 'query', 'top'].includes(read) ? await runLightly(side, read) : undefined;
-  const full = await (read === 'export' ? measureExport(side, knownOf(side)) : run(side, `steady-${read}`, { outstanding: light ? READERS : 1 }));
-  side.answers?.push(full.digests ?? { [read]: full.digest }, { [read]: light?.digest });
-  return {
-    'CPU, us': cpuOf(full) * 1e6 / full.done, 'time, us': full.seconds * 1e6 / full.done,
-    'light p50, us': light?.p50_us, 'light p99, us': light?.p99_us };
+  const full = await (read === 'export' ? measureExport(side, knownOf(side)) : run(side, `steady-${read}`, { outstanding: SMALL_READS.includes(read) ? READERS : 1 }));
+  side.answers?.push(full.digests ?? { [read]: full.digest });
+  return { 'CPU, us': cpuOf(full) * 1e6 / full.done, 'time, us': full.seconds * 1e6 / full.done };
 }
 
 async function readRound(side, phase) {
@@ -70,10 +68,17 @@ async function readRounds(side, phase) {
   record(side, phase, { 'data, MiB': side.dataBytes() / 2 ** 20, 'scans from the cache of results': side.cachedScans() - cached });
 }
 
-async function readBesideWriters(side) {
+async function readLightly(side, phase) {
+  for (const read of SMALL_READS.filter(read => options.operations.includes(read))) {
+    const { done, p50_us, p99_us } = await runLightly(side, read);
+    record(side, `light ${phase} ${read}`, { calls: done, 'p50, us': p50_us, 'p99, us': p99_us });
+  }
+}
+
+async function readBesideWriters(side, read = readRounds) {
   const flags = flagsOf(side, 'steady-update', { ...writerFlags(side), rate: commitRate(), seconds: ENDLESS_S });
   const begin = reading(side), writers = execute(options.generator, generatorArguments(flags));
-  const [{ stdout }] = await Promise.all([writers, readRounds(side, 'beside').finally(() => writers.child.kill())]);
+  const [{ stdout }] = await Promise.all([writers, read(side, 'beside').finally(() => writers.child.kill())]);
   const { done, seconds, p99_us } = JSON.parse(stdout);
   side.besideCpuSeconds = cpuOf(await usedSince(side, begin));
   record(side, 'writers beside the reads', { 'updates/s': done * COMMIT_ROWS / seconds, 'p99, us': p99_us });
@@ -132,4 +137,4 @@ async function long(side) {
   }
 }
 
-module.exports = { COMMIT_ROWS, WRITERS, ENDLESS_S, run, cpuOf, update, readRound, readRounds, readBesideWriters, queue, sessions, long };
+module.exports = { COMMIT_ROWS, WRITERS, ENDLESS_S, run, cpuOf, update, readRound, readRounds, readLightly, readBesideWriters, queue, sessions, long };

@@ -6,8 +6,6 @@ const { column, show, median, spread, save, printTable } = require('../report');
 const READ_FIGURES = {
   'CPU, us': "the servers' CPU in us for a read at saturation; beside the writers it includes theirs",
   'time, us': 'elapsed us for a read at saturation',
-  'light p50, us': 'median latency in us at the light rate',
-  'light p99, us': 'p99 in us at the light rate',
 };
 const COMPARED = ['orders/s', 'p50, us', 'CPU, us', 'logs, B', 'device, B'];
 
@@ -53,6 +51,8 @@ function printSummary(sides) {
   for (const [heading, title] of Object.entries(READ_FIGURES))
     printRows(title, sides.flatMap(side => ['fresh', 'beside', 'after'].map((phase, index) => ({
       '': `${side.name}, ${phase}`, ...cells(options.operations, read => cellOf(side, `${phase} ${read}`, heading, index && `fresh ${read}`)) }))));
+  printRows('reads at the light rate', sides.flatMap(side =>
+    Object.keys(side.results).filter(name => name.startsWith('light ')).map(name => rowOf(side, `${side.name}, ${name}`, name))));
   printRows('a poll, by the number of finished tasks', sides.flatMap(side => options.tasks.map((tasks, index) =>
     rowOf(side, `${side.name}, ${tasks}`, `poll after ${tasks}`, index && `poll after ${options.tasks[0]}`))));
   for (const name of ['updates', 'updates with background work', 'writers beside the reads', 'sessions'])
@@ -62,4 +62,4 @@ function printSummary(sides) {
       ({ '': side.name, ...cells(Object.keys(result), heading => show(result[heading])) }))));
 }
 
-module.exports = { record, printSummary };
+module.exports = { record, cellOf, printSummary };

@@ -2,13 +2,14 @@
 //
 // No server is restarted, because that would flush its memtables and empty its caches. So all sides run
 // at once, and one at a time gets calls. While a side waits for the phase `after`, the next side is updated.
+// The phase `latency` is the exception: a side's servers start only when those of the side before have ended.
 'use strict';
 const { setTimeout: sleep } = require('timers/promises');
 const options = require('../options');
 const { reading, usedSince, settle } = require('../orders/measure');
 const { printMemory } = require('../report');
 const { opened, noteMemory, close } = require('../turns');
-const { COMMIT_ROWS, WRITERS, ENDLESS_S, run, cpuOf, update, readRound, readRounds, readBesideWriters, queue, sessions, long } = require('./phases');
+const { COMMIT_ROWS, WRITERS, ENDLESS_S, run, cpuOf, update, readRound, readRounds, readLightly, readBesideWriters, queue, sessions, long } = require('./phases');
 const { record, printSummary } = require('./report');
 const { makeSides } = require('./sides');
 const { writes } = require('./writes');
@@ -35,7 +36,7 @@ async function attempt(side, action) {
 
 async function load(side) {
   await side.create();
-  if (!ages() && !has('long')) return;
+  if (!ages() && !has('long') && !has('latency')) return;
   const { seconds } = await run(side, 'orders-load', { outstanding: WRITERS });
   side.afterLoad?.();
   side.writtenAt = process.uptime();
@@ -84,6 +85,13 @@ async function age(side) {
   if (has('after')) waiting = side;
 }
 
+async function latency(side) {
+  await age(side);
+  await readBesideWriters(side, readLightly);
+  await sleep(options.wait * 1000);
+  await readLightly(side, 'after');
+}
+
 async function runSteady() {
   const sides = makeSides();
   process.on('exit', () => { // of an interrupted run too
@@ -93,6 +101,9 @@ async function runSteady() {
   for (const side of sides) {
     opened.add(side);
     await attempt(side, load);
+    if (!has('latency')) continue;
+    await attempt(side, latency);
+    close([side]);
   }
   if (has('writes')) await writes(sides, attempt);
   if (ages()) {
