@@ -179,13 +179,15 @@ static void reader_main(void *arg)
 static void faults_main(void *arg)
 {
     CH_FIBER_ENTRY();
-    /* A zone has only one machine, and the command is in the first zone. */
-    if (cell.seed % 3 == 0) {
+    /* A zone has only one machine here, and a replacement begins only while all zones answer. */
+    bool loses_machine = cell.seed % 3 == 0 && !cell.options.zones;
+
+    if (loses_machine) {
         cell_rest(0, CH_S);
-        cell_machine_off(cell.options.zones ? 1 + cell_below(2) : cell_below(CELL_MACHINES));
+        cell_machine_off(cell_below(CELL_MACHINES));
         ch_sim_probe(cell_env(), "restore lost a machine for good");
     }
-    while (!world.is_over && cell.seed % 3 == 1)
+    while (!world.is_over && cell.seed % 3 < 2 && !loses_machine)
         cell_faults(FAULT_MOVE | FAULT_KILL | FAULT_POWER, 2 * CH_S, 3 * CH_S);
     world.running--;
 }
