@@ -29,10 +29,12 @@ struct base_status tab_claim_turn(struct tab_claim *claim)
 {
     struct tab_large_blocks *all = claim->all;
     ch_time deadline = ch_context_deadline(ch_in(all->env, TAB_TURN_WAIT_S * CH_S));
+    /* The wait counts as a part of the turn. So in a long queue each scan reads only one row,
+     * before it can come to wait for a client that takes none. */
+    claim->since = ch_now(all->env);
     enum ch_outcome outcome =
         CH_TRACE_WAIT("memory for large cells", ch_sem_acquire(&all->turn, 1, deadline));
     claim->has_turn = outcome == CH_OK;
-    claim->since = ch_now(all->env);
     return ch_outcome_status(outcome, "waiting for memory that other readers of large cells hold");
 }
 

@@ -32,7 +32,7 @@ struct tab_large_blocks {
 struct tab_claim {
     struct tab_large_blocks *all; /* NULL: the reader is not limited */
     bool impatient, refused, has_turn;
-    ch_time since; /* the reader got the turn, or last saw that nobody waits for it */
+    ch_time since; /* the reader asked for the turn, or last saw that nobody waits for it */
 };
 
 /* Counts a block of this size. ABORTED, with `refused` set: an impatient reader needs the turn. */
