@@ -113,20 +113,34 @@ static CH_WAITS void choose(struct tab_merge *merge)
     open_best(merge);
 }
 
+/* A scan passes many files that lie side by side. It must not keep a block of each, which may be
+ * large. */
+static void leave(struct tab_iter *source)
+{
+    source->valid = false;
+    if (source->lowest.len)
+        source->ops->leave(source);
+}
+
+static void leave_unopened(struct tab_merge *merge, struct tab_iter *source,
+                           struct base_bytes bound)
+{
+    leave(source);
+    source->valid = source->unopened = merge->deferred = true;
+    source->key = bound;
+}
+
 static CH_WAITS void seek_source(struct tab_merge *merge, struct tab_iter *source,
                                  struct base_bytes key)
 {
     bool bounded = source->lowest.len > 0;
-    source->unopened = bounded && base_bytes_cmp(key, source->lowest) < 0;
-    if (source->unopened) {
-        source->valid = true;
-        source->key = source->lowest;
-        merge->deferred = true;
-    } else if (bounded && base_bytes_cmp(key, source->highest) >= 0) {
-        source->valid = false;
-    } else {
+    source->unopened = false;
+    if (bounded && base_bytes_cmp(key, source->lowest) < 0)
+        leave_unopened(merge, source, source->lowest);
+    else if (bounded && base_bytes_cmp(key, source->highest) >= 0)
+        leave(source);
+    else
         tab_iter_seek(source, key);
-    }
 }
 
 void tab_merge_seek(struct tab_merge *merge, struct base_bytes key)
@@ -165,6 +179,7 @@ const struct tab_iter *tab_merge_next(struct tab_merge *merge)
         tab_iter_next(best);
     }
     if (!best->valid) {
+        leave(best);
         choose(merge);
     } else if (merge->second && best->shared <= merge->common && !stays_best(merge)) {
         sift_down(merge, 0);
@@ -240,18 +255,15 @@ static CH_WAITS void find_before(struct tab_merge *merge, size_t at, const struc
 {
     struct tab_iter *source = merge->sources[at];
     bool bounded = source->lowest.len > 0;
-    source->unopened = bounded && !must_open && (!key || base_bytes_cmp(source->highest, *key) < 0);
-    if (source->unopened) {
-        source->valid = true;
-        source->key = source->highest;
-        merge->deferred = true;
-    } else if (!key) {
+    source->unopened = false;
+    if (bounded && !must_open && (!key || base_bytes_cmp(source->highest, *key) < 0))
+        leave_unopened(merge, source, source->highest);
+    else if (!key)
         tab_iter_seek_last(source);
-    } else if (bounded && base_bytes_cmp(*key, source->lowest) <= 0) {
-        source->valid = false;
-    } else {
+    else if (bounded && base_bytes_cmp(*key, source->lowest) <= 0)
+        leave(source);
+    else
         tab_iter_seek_before(source, *key);
-    }
     merge->failed |= base_failed(source->status);
     merge->before[at].is_bound = source->unopened;
     base_buf_set(&merge->before[at].key, source->valid ? source->key : BASE_BYTES_EMPTY);

@@ -19,6 +19,8 @@ struct tab_iter_ops {
     /* Moves on to the first entry whose number is at least `seq`. NULL: the source cannot. */
     void (*skip_older)(struct tab_iter *iter, uint64_t seq);
     void (*load)(struct tab_iter *iter) CH_WAITS_SLOT; /* gets a value that is `unloaded` */
+    /* Frees the blocks that it holds, until its next seek. Only a source with bounds needs it. */
+    void (*leave)(struct tab_iter *iter);
 };
 struct tab_iter {
     const struct tab_iter_ops *ops;

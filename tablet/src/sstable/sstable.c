@@ -266,6 +266,13 @@ static CH_WAITS void iter_load(struct tab_iter *iter)
     mark(cursor);
 }
 
+static void iter_leave(struct tab_iter *iter)
+{
+    cursor_t *cursor = (cursor_t *)iter;
+    tab__block_leave(cursor);
+    tab_ahead_drop(&cursor->ahead);
+}
+
 static CH_WAITS void iter_next(struct tab_iter *iter)
 {
     cursor_t *cursor = (cursor_t *)iter;
@@ -346,8 +353,10 @@ static void iter_free(struct tab_iter *iter)
 
 struct tab_iter *tab_sstable_iter(struct tab_sstable *file, bool fill_cache)
 {
-    static const struct tab_iter_ops ops = { iter_seek, iter_seek_before, iter_seek_last,
-                                             iter_next, iter_free,        .load = iter_load };
+    static const struct tab_iter_ops ops = { iter_seek,          iter_seek_before,
+                                             iter_seek_last,     iter_next,
+                                             iter_free,          .load = iter_load,
+                                             .leave = iter_leave };
     cursor_t *cursor = base_malloc(sizeof(*cursor));
     *cursor = (cursor_t){ .base = { .ops = &ops, .seq_max = file->meta->seq_max },
                           .file = tab_sstable_ref(file),

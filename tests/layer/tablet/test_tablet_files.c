@@ -72,7 +72,7 @@ static CH_WAITS void overwrite(void)
     for (int round = 0; round < 4; round++)
         write_all();
     for (uint64_t row = 0; row < LIVE_ROWS * 6 / 10; row++)
-        write_large(row);
+        write_large(row * 337 % LIVE_ROWS);
     cr_assert_leq(tablet()->n_files, 13);
     settle();
     check_all();

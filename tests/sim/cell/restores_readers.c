@@ -148,6 +148,8 @@ static CH_WAITS void read_range(struct txn_client *txn, struct expected *expecte
     size_t first = cell_below(RANGES), last = first + cell_below(2);
     size_t from = first * all->count / RANGES,
            to = MIN((last + 1) * all->count / RANGES, all->count - 1);
+    if (cell_below(2)) /* Such a range lies inside one commit, and has neither of its ends. */
+        to = from + 2;
     size_t least = expected->is_complete ? all->count : expected->seen;
     struct txn_scan range = { all->all[from].key, all->all[to].key, .bulk = cell_below(3) == 0 };
     struct rows rows, wanted = { all->all + from, to - from };

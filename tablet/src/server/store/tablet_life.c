@@ -233,11 +233,16 @@ static CH_WAITS uint64_t imbalance(const struct tab_tablet *tablet, const struct
 {
     uint64_t left = 0, all = 0;
     for (size_t i = 0; i < view->file_count; i++) {
-        uint64_t bytes = 0;
-        base_status_drop(
-            tab_sstable_measure(view->files[i], base_buf_bytes(&tablet->start), row, &bytes, NULL));
+        const Strata__Tablet__V1__SstableMeta *meta = view->files[i]->meta;
+        uint64_t own = tab__own_bytes(tablet, view->files[i]), bytes = 0;
+        /* An index counts whole blocks, and that error would add up over many small files. */
+        if (base_bytes_cmp(ch_bytes_of(meta->last_row), row) < 0)
+            bytes = own;
+        else
+            base_status_drop(tab_sstable_measure(view->files[i], base_buf_bytes(&tablet->start),
+                                                 row, &bytes, NULL));
         left += bytes;
-        all += tab__own_bytes(tablet, view->files[i]);
+        all += own;
     }
     return 2 * left > all ? 2 * left - all : all - 2 * left;
 }

@@ -130,6 +130,11 @@ static CH_WAITS void load(struct tab_iter *iter)
     iter->unloaded = false;
 }
 
+static void forget_place(struct tab_iter *iter)
+{
+    iter->key = iter->value = BASE_BYTES_EMPTY;
+}
+
 static CH_WAITS struct base_bytes bound_of(struct tab_iter *iter, bool highest)
 {
     struct base_buf bound = { 0 };
@@ -156,6 +161,7 @@ static CH_WAITS struct tab_merge *open_sources(void)
         of_file = *of_memtable;
         of_file.next = next_unloaded;
         of_file.load = load;
+        of_file.leave = forget_place;
         of_file.skip_older = NULL;
         if (roll(2))
             continue;
