@@ -454,11 +454,17 @@ static CH_WAITS struct base_status run_fill(struct backing *b, const struct verb
         return base_status_make(BASE_CANCELLED,
                                 "interrupted. The database keeps its present data, unless the last "
                                 "commit was already sent. To replace it, repeat the command");
-    return base_status_make(
-        BASE_CANCELLED,
-        "interrupted. The %s is unfinished: its databases refuse writes, and backups leave its "
-        "databases and tables out. To finish it, run: %s",
-        verb->name, b->options.options.origin.resume);
+    /* Only the first rows prove that all destinations have their marks. */
+    if (!b->progress.rows)
+        return base_status_make(BASE_CANCELLED,
+                                "interrupted at its start. It may have left a destination "
+                                "unfinished, which strata check would name. Keep clients away. To "
+                                "go on, run: %s",
+                                b->options.options.origin.resume);
+    return base_status_make(BASE_CANCELLED,
+                            "interrupted. The %s is unfinished, so backups leave its destinations "
+                            "out, and a database among them refuses writes. To finish it, run: %s",
+                            verb->name, b->options.options.origin.resume);
 }
 
 /* A name says that the same command has begun. Without it, an empty destination may never have been

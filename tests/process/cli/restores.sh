@@ -53,7 +53,7 @@ copy=projects/p/databases/copy
 soon Order gql 'SELECT __key__' --database copy
 kill $!
 wait $! && fail 'an interrupted restore succeeds'
-grep -q 'interrupted. The restore is unfinished.* run: strata backup restore .* --resume ' "$dir/said" || fail "it said: $(cat "$dir/said")"
+grep -q 'interrupted.* unfinished, .* run: strata backup restore .* --resume ' "$dir/said" || fail "it said: $(cat "$dir/said")"
 shows restored backup restore "$vault" --database $shop --as $copy --resume
 
 # A database's own mark suffices to resume it. Another zone knows nothing else of the first command.
