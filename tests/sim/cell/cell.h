@@ -154,6 +154,8 @@ void cell_machine_on(size_t machine);
 /* ---- programs ---- */
 struct cell_program *cell_program(size_t machine, const char *name);
 struct cell_program *cell_program_of(struct ch_env *env);
+/* Writes the file /zones of chassis/zones.h on the program's own disk. */
+void cell_zones_write(struct ch_env *env) CH_WAITS;
 /* argv is copied; its first says which program: "tabletserver" or "/bin/tabletserver". */
 void cell_program_start(struct cell_program *program, const char *const *argv);
 

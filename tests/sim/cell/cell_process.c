@@ -148,8 +148,7 @@ static CH_WAITS void proc_make(struct ch_env *env, size_t machine)
     base_arena_free(&arena);
 }
 
-/* chassis/zones.h, on the program's own disk. */
-static CH_WAITS void zones_write(struct ch_env *env)
+void cell_zones_write(struct ch_env *env)
 {
     struct base_buf text = { 0 };
 
@@ -173,7 +172,7 @@ static int program_main(struct ch_env *env, void *arg)
     if (program->port_file)
         base_status_drop(ch_dir_make(env, "/ports"));
     if (cell.options.zones)
-        zones_write(env);
+        cell_zones_write(env);
     if (cell.seed % 5 < 3)
         BASE_ASSERT(!base_failed(ch_fault_set(env, "txlayer_small_bulk", "fail")));
     if (cell.options.followers)

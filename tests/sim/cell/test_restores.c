@@ -94,6 +94,10 @@ static int command_main(struct ch_env *env, void *arg)
     struct ch_naming *naming = ch_naming_new(env, cell_masters(0));
     struct bak_cell cluster;
 
+    if (cell.options.zones) {
+        cell_zones_write(env);
+        ch_naming_set_zones(naming, cell_name(0), "/zones");
+    }
     bak_cell_open(&cluster, env, naming, cell_name(0));
     base_status_free(&world.status);
     world.status = command_run(env, &cluster);
