@@ -99,6 +99,7 @@ struct cli_progress {
     double first; /* what was done at the first update, which does not count for the rate */
     /* The caller may set this share of the work before an update, if the amounts misjudge it. */
     double share_done;
+    double first_share; /* This share was done at the first update. */
 };
 /* The share of a restore's or a clone's work that is done; 0: a total is not known. Index rows come
  * last, and are small. So neither the bytes nor the rows alone tell how much time is left. */

@@ -47,8 +47,9 @@ const char *cli_progress_text(const struct cli_progress *progress, double done, 
         text = base_arena_printf(arena, "%s, %s/s", text, amount_text(progress, rate, arena));
     if (rate <= 0 || total <= done)
         return text;
-    double share = progress->share_done;
-    double left = share > 0 ? seconds * (1 - share) / share : (total - done) / rate;
+    double gained = progress->share_done - progress->first_share;
+    double left =
+        gained > 0 ? seconds * (1 - progress->share_done) / gained : (total - done) / rate;
 
     return base_arena_printf(arena, "%s, %s left", text, duration_text(left, arena));
 }
@@ -94,6 +95,7 @@ void cli_progress_update(struct cli_progress *progress, double done, double tota
     if (!progress->began) {
         progress->began = now;
         progress->first = done;
+        progress->first_share = progress->share_done;
     }
     ch_time since = now - (progress->shown ? progress->shown : progress->began);
 

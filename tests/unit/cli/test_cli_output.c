@@ -173,6 +173,12 @@ Test(progress, the_text_has_total_rate_and_time_left)
     bytes.share_done = cli_fill_share(3 << 20, 21 << 20, 800 << 20, 1600 << 20);
     same(cli_progress_text(&bytes, 800 << 20, 1600 << 20, 20, &arena),
          "800.0 MiB of 1.6 GiB, 40.0 MiB/s, 31 s left");
+    /* Somebody began to watch when half of the work was done. */
+    struct cli_progress late = {
+        .unit = "rows", .first = 100, .share_done = 0.75, .first_share = 0.5
+    };
+
+    same(cli_progress_text(&late, 200, 400, 10, &arena), "200 of 400 rows, 10/s, 10 s left");
     cr_assert_eq(cli_fill_share(5, 0, 5, 10), 0);
     rows.first = 300; /* a resumed job */
     same(cli_progress_text(&rows, 350, 400, 10, &arena), "350 of 400 rows, 5/s, 10 s left");

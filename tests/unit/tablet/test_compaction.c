@@ -1,5 +1,5 @@
-/* Which files are merged is decided by their sizes alone, and keeps both the number of files and
- * the rewriting small. */
+/* Which files are merged is decided by their sizes and their overlap, and keeps both the number of
+ * files and the rewriting small. */
 #include <stdlib.h>
 #include <sys/param.h>
 

@@ -4,7 +4,7 @@
  * The index holds keys, each with the timestamp of its last commit (written.h). When it is full,
  * neighbours that were written long ago are joined into ranges, each with the latest timestamp of
  * its keys. So memory is bounded and nothing is forgotten before its time. The price is that some
- * old transactions are aborted without need.
+ * old transactions are aborted without need. A commit may also claim a whole range (C5).
  *
  * Pure: no clock, no waits. The timestamps of one key must not decrease. */
 #ifndef TXLAYER_CONFLICT_H

@@ -1,5 +1,5 @@
 /* apply.c: writes decided commits to the data table in the background: README.md, invariants A1 to
- * A5. One fiber a term, the applier, takes decided batches in order, as many rows a call as fit. It
+ * A8. One fiber a term, the applier, takes decided batches in order, as many rows a call as fit. It
  * repeats a call until it succeeds, which is safe: the cells and timestamps are the same.
  * A follower's applier only retires the batches that the log records as applied (F1). */
 #include <stdlib.h>
