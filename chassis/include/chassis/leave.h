@@ -13,7 +13,7 @@ void ch_server_dismiss_clients(struct ch_server *server) CH_WAITS;
 ch_time ch_server_finish_by(const struct ch_server *server);
 
 /* Says that the client can resume this stream after what it has received. The stream then ends with
- * UNAVAILABLE soon after its client was asked to reconnect. It may be repeated. */
+ * UNAVAILABLE soon after ch_server_dismiss_clients. It may be repeated. */
 void ch_call_set_resumable(struct ch_call *call);
 
 #endif

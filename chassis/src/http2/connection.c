@@ -84,7 +84,6 @@ void ch__h2_connection_go_away(struct ch__h2_connection *connection)
     if (connection->gone_away)
         return;
     connection->gone_away = true;
-    ch__h2_cut_resumable(connection);
     nghttp2_submit_goaway(connection->session, NGHTTP2_FLAG_NONE,
                           nghttp2_session_get_last_proc_stream_id(connection->session),
                           NGHTTP2_NO_ERROR, NULL, 0);

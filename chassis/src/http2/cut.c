@@ -54,9 +54,9 @@ void ch__h2_cut_end(struct ch_tcall *call)
 
 /* ---- streams that their clients resume ---- */
 
-/* A load balancer may cut the connections a second after the port has closed. A server that stays
- * gives a stream more time to end by itself. */
-static const ch_time STOPPING_GRACE = 700 * CH_MS, STAYING_GRACE = 10 * CH_S;
+/* A load balancer may cut the connections a second after the port has closed. A server that only
+ * asks a client to reconnect cuts nothing, because not every client resumes. */
+static const ch_time STOPPING_GRACE = 700 * CH_MS;
 
 static void dismiss(struct ch_timer *timer)
 {
@@ -69,10 +69,8 @@ static void dismiss(struct ch_timer *timer)
 static void dismiss_later(struct ch_tcall *call)
 {
     const struct ch_tlistener *listener = call->connection->listener;
-    if (call->resumable && !call->over && (listener->draining || call->connection->gone_away))
-        ch_timer_set(&call->dismissal,
-                     ch_in(listener->env, listener->draining ? STOPPING_GRACE : STAYING_GRACE),
-                     dismiss);
+    if (call->resumable && !call->over && listener->draining)
+        ch_timer_set(&call->dismissal, ch_in(listener->env, STOPPING_GRACE), dismiss);
 }
 
 void ch__h2_cut_resumable(struct ch__h2_connection *connection)

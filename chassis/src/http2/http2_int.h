@@ -185,7 +185,7 @@ void ch__h2_cut_begin(struct ch_tcall *call, enum base_code code, const char *te
 void ch__h2_cut_strand(struct ch_tcall *call);
 /* The stream has closed. */
 void ch__h2_cut_end(struct ch_tcall *call);
-/* The client is asked to reconnect, so the streams that it can resume end after a while. */
+/* The port is closing, so the streams that the client can resume end after a while. */
 void ch__h2_cut_resumable(struct ch__h2_connection *connection);
 
 /* ---- listener.c ---- */

@@ -300,6 +300,7 @@ void tab_server_retire(void *self)
 {
     struct tab_server *server = self;
     server->retiring = true;
+    tab_changes_dismiss(server);
     tab_server_wake_master(server);
     /* METADATA goes first, so that the others have found it again when the root moves. */
     move_level(server, TAB_LEVEL_METADATA);

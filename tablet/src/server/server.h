@@ -56,6 +56,7 @@ struct tab_server {
     struct tab_forwarded *forwarded;
     bool serving, retiring, stopping; /* retiring: takes no tablets any more */
     struct ch_gauge *tablets_served, *change_streams;
+    LIST_HEAD(, tab_change_reader) change_readers; /* the clients' calls of ReadChangeStream */
     char zone[64];
 };
 
@@ -133,6 +134,8 @@ bool tab_server_master(struct tab_server *server, char *out, size_t size);
 /* ---- handlers ---- */
 void tab_register_data(struct tab_server *server);    /* google.bigtable.v2 */
 void tab_register_changes(struct tab_server *server); /* its change streams */
+/* Ends the clients' change streams with a message that tells them to go on elsewhere. */
+void tab_changes_dismiss(struct tab_server *server);
 void tab_register_queries(struct tab_server *server); /* its SQL */
 /* Call it after tab_register_data. Adds to the replies which cluster gave them (served_by.c). */
 void tab_register_served_by(struct tab_server *server, const char *zone);

@@ -1,7 +1,8 @@
 /* stream.c: GenerateInitialChangeStreamPartitions and ReadChangeStream (ADR 0025).
  *
  * A partition is a tablet. Its server sends the changes, and any other server passes them through.
- * A stream follows its tablet to the next server. It is closed when the tablet splits or merges. */
+ * A stream follows its tablet to the next server. It is closed when the tablet splits or merges,
+ * and when the server that has the client's call stops. */
 #include "chassis/leave.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "metadata/spans.h"
@@ -29,7 +30,8 @@ typedef Google__Bigtable__V2__ReadChangeStreamRequest request_t;
 typedef Google__Bigtable__V2__ReadChangeStreamResponse response_t;
 typedef Google__Bigtable__V2__StreamContinuationToken token_t;
 
-struct reader {
+struct tab_change_reader {
+    LIST_ENTRY(tab_change_reader) link; /* in the server, unless another server has called */
     struct tab_server *server;
     struct ch_call *call;
     const request_t *request;
@@ -41,7 +43,11 @@ struct reader {
     ch_time heartbeat, next_heartbeat;
     uint64_t sent;
     struct tab_claim claim;
-    bool torn; /* the client has a part of a change, so only the client can resume */
+    bool torn;      /* the client has a part of a change, so only the client can resume */
+    bool dismissed; /* the server is stopping, so the stream ends after the next whole change */
+    struct ch_gather
+        reading; /* has the fiber that reads, which can be cancelled without the call */
+    struct base_status status; /* of that fiber */
 };
 
 /* ---- the table ---- */
@@ -66,7 +72,8 @@ static CH_WAITS struct base_status find_table(struct tab_server *server, struct 
     return found->stream && !found->stream->starting ? BASE_STATUS_OK : no_stream(found);
 }
 
-static struct base_status check_kept(const struct reader *reader, const struct tab_schema *schema)
+static struct base_status check_kept(const struct tab_change_reader *reader,
+                                     const struct tab_schema *schema)
 {
     if (!schema->stream || schema->stream->id != reader->position.stream)
         return no_stream(schema);
@@ -81,7 +88,15 @@ static struct base_status check_kept(const struct reader *reader, const struct t
 
 /* ---- messages ---- */
 
-static CH_WAITS struct base_status send(struct reader *reader, const response_t *response)
+static struct base_status check_running(const struct tab_change_reader *reader)
+{
+    if (ch_server_stopping(reader->server->rpc) || (reader->dismissed && !reader->torn))
+        return base_status_make(BASE_UNAVAILABLE, "this server stops");
+    return ch_outcome_status(ch_cancelled() ? CH_CANCELLED : CH_OK, "ReadChangeStream");
+}
+
+static CH_WAITS struct base_status send(struct tab_change_reader *reader,
+                                        const response_t *response)
 {
     reader->torn = true;
     BASE_TRY(reader->claim.has_turn
@@ -105,7 +120,7 @@ static CH_WAITS struct base_status send(struct reader *reader, const response_t 
 }
 
 /* Memory for the position's next bytes. The present ones live until the next call. */
-static struct base_arena *hold(struct reader *reader)
+static struct base_arena *hold(struct tab_change_reader *reader)
 {
     struct base_arena older = reader->held[1];
     reader->held[1] = reader->held[0];
@@ -114,7 +129,7 @@ static struct base_arena *hold(struct reader *reader)
     return &reader->held[0];
 }
 
-static void pass(struct reader *reader, struct tab_point point)
+static void pass(struct tab_change_reader *reader, struct tab_point point)
 {
     struct base_arena *arena = hold(reader);
     tab_position_pass(&reader->position, point);
@@ -130,33 +145,35 @@ static void begin_at(struct tab_position *position, int64_t time_us)
     position->pieces[position->count++] = (struct tab_piece){ position->rows.end, { time_us } };
 }
 
-static token_t *token_of(struct reader *reader)
+static token_t *token_of(struct tab_change_reader *reader)
 {
     return tab_position_token(&reader->position, reader->position.rows, &reader->message);
 }
 
 /* Every change that is still to come is later than this. */
-static Google__Protobuf__Timestamp *watermark(struct reader *reader)
+static Google__Protobuf__Timestamp *watermark(struct tab_change_reader *reader)
 {
     return tab_timestamp(tab_position_least(&reader->position).time_us - 1, &reader->message);
 }
 
-static CH_WAITS struct base_status send_heartbeat(struct reader *reader)
+static CH_WAITS struct base_status send_heartbeat(struct tab_change_reader *reader)
 {
     Google__Bigtable__V2__ReadChangeStreamResponse__Heartbeat heartbeat = RESPONSE(HEARTBEAT__INIT);
     response_t response = RESPONSE(INIT);
     response.stream_record_case = RESPONSE(STREAM_RECORD_HEARTBEAT);
     response.heartbeat = &heartbeat;
+    BASE_TRY(check_running(reader));
     heartbeat.continuation_token = token_of(reader);
     heartbeat.estimated_low_watermark = watermark(reader);
     reader->next_heartbeat = ch_in(reader->server->env, reader->heartbeat);
     return send(reader, &response);
 }
 
-static CH_WAITS struct base_status send_change(struct reader *reader, struct tab_point point,
-                                               struct base_bytes entries)
+static CH_WAITS struct base_status send_change(struct tab_change_reader *reader,
+                                               struct tab_point point, struct base_bytes entries)
 {
     struct tab_change_mutations mutations = { reader->schema, entries };
+    BASE_TRY(check_running(reader)); /* before the position passes the change */
     for (bool first = true; mutations.entries.len; first = false) {
         Google__Bigtable__V2__ReadChangeStreamResponse__DataChange change =
             RESPONSE(DATA_CHANGE__INIT);
@@ -186,9 +203,10 @@ static bool same_rows(struct tab_span a, struct tab_span b)
     return base_bytes_eq(a.start, b.start) && base_bytes_eq(a.end, b.end);
 }
 
-/* Names the tablets that have the rows now. With none, the stream has reached its end time. */
-static CH_WAITS struct base_status send_close(struct reader *reader, const struct tab_span *tablets,
-                                              size_t count)
+/* Names the tablets that have the rows now. With none, the stream has reached its end time. With
+ * the position's own rows, the client is to go on with them at another server. */
+static CH_WAITS struct base_status send_close(struct tab_change_reader *reader,
+                                              const struct tab_span *tablets, size_t count)
 {
     struct base_arena *arena = &reader->message;
     Google__Bigtable__V2__ReadChangeStreamResponse__CloseStream close =
@@ -198,9 +216,11 @@ static CH_WAITS struct base_status send_close(struct reader *reader, const struc
     response.stream_record_case = RESPONSE(STREAM_RECORD_CLOSE_STREAM);
     response.close_stream = &close;
     close.status = &status;
+    bool continues = tablets == &reader->position.rows;
     if (count) {
-        status.code = BASE_OUT_OF_RANGE;
-        status.message = ch_data_str("The partition was split or merged");
+        status.code = BASE_OUT_OF_RANGE; /* Beam's connector gives up at any other */
+        status.message = ch_data_str(continues ? "The server is stopping: continue from the token"
+                                               : "The partition was split or merged");
     }
     close.n_continuation_tokens = close.n_new_partitions = count;
     close.continuation_tokens = BASE_NEW_ARRAY(arena, token_t *, count);
@@ -208,7 +228,8 @@ static CH_WAITS struct base_status send_close(struct reader *reader, const struc
     for (size_t i = 0; i < count; i++) {
         struct tab_span rows = reader->position.rows;
         BASE_ASSERT(tab_span_clip(&rows, tablets[i].start, tablets[i].end));
-        reader->position.alone = !same_rows(rows, tablets[i]);
+        if (!continues)
+            reader->position.alone = !same_rows(rows, tablets[i]);
         close.continuation_tokens[i] = tab_position_token(&reader->position, rows, arena);
         close.new_partitions[i] = tab_partition_of(tablets[i], arena);
     }
@@ -219,7 +240,8 @@ static CH_WAITS struct base_status send_close(struct reader *reader, const struc
 
 /* Sends the changes that are applied now. It ends early when the tablet has a new view, so that a
  * slow client does not keep old memtables and files, and when its turn at large blocks is over. */
-static CH_WAITS struct base_status send_applied(struct reader *reader, struct tab_tablet *tablet)
+static CH_WAITS struct base_status send_applied(struct tab_change_reader *reader,
+                                                struct tab_tablet *tablet)
 {
     struct tab_point point = tab_position_least(&reader->position);
     int64_t until_us = MIN(tablet->changes_us, reader->end_us);
@@ -258,14 +280,8 @@ static CH_WAITS struct base_status send_applied(struct reader *reader, struct ta
     return status;
 }
 
-static struct base_status check_running(const struct reader *reader)
-{
-    if (ch_server_stopping(reader->server->rpc))
-        return base_status_make(BASE_UNAVAILABLE, "this server stops");
-    return ch_outcome_status(ch_cancelled() ? CH_CANCELLED : CH_OK, "ReadChangeStream");
-}
-
-static CH_WAITS struct base_status follow(struct reader *reader, struct tab_tablet *tablet)
+static CH_WAITS struct base_status follow(struct tab_change_reader *reader,
+                                          struct tab_tablet *tablet)
 {
     struct ch_env *env = reader->server->env;
     for (bool marked = false; tablet->state == TAB_SERVING;) {
@@ -295,7 +311,8 @@ static CH_WAITS struct base_status follow(struct reader *reader, struct tab_tabl
     return base_status_make(BASE_OUT_OF_RANGE, "the partition is not served here any more");
 }
 
-static CH_WAITS struct base_status read_here(struct reader *reader, struct tab_tablet *tablet)
+static CH_WAITS struct base_status read_here(struct tab_change_reader *reader,
+                                             struct tab_tablet *tablet)
 {
     struct tab_position *position = &reader->position;
     struct tab_span own = { base_buf_bytes(&tablet->start), base_buf_bytes(&tablet->end) },
@@ -320,7 +337,7 @@ static CH_WAITS struct base_status read_here(struct reader *reader, struct tab_t
 
 /* ---- a tablet of another server ---- */
 
-static CH_WAITS struct base_status pass_through(struct reader *reader,
+static CH_WAITS struct base_status pass_through(struct tab_change_reader *reader,
                                                 struct ch_client_stream *stream)
 {
     Google__Bigtable__V2__StreamContinuationTokens tokens =
@@ -340,6 +357,7 @@ static CH_WAITS struct base_status pass_through(struct reader *reader,
         response_t *response;
         BASE_TRY(check_running(reader));
         BASE_TRY(ch_stream_recv(stream, &reader->message, (void **)&response));
+        BASE_TRY(check_running(reader)); /* before the position passes the message */
         if (!response)
             return base_status_make(BASE_UNAVAILABLE, "the partition's server ended the stream");
         if (response->stream_record_case == RESPONSE(STREAM_RECORD_DATA_CHANGE))
@@ -354,7 +372,8 @@ static CH_WAITS struct base_status pass_through(struct reader *reader,
     }
 }
 
-static CH_WAITS struct base_status read_elsewhere(struct reader *reader, const char *address)
+static CH_WAITS struct base_status read_elsewhere(struct tab_change_reader *reader,
+                                                  const char *address)
 {
     struct ch_call_options options =
         tab_hop_options(reader->server, ch_call_deadline(reader->call));
@@ -368,7 +387,7 @@ static CH_WAITS struct base_status read_elsewhere(struct reader *reader, const c
 
 /* ---- ReadChangeStream ---- */
 
-static CH_WAITS struct base_status read_once(struct reader *reader, ch_time deadline)
+static CH_WAITS struct base_status read_once(struct tab_change_reader *reader, ch_time deadline)
 {
     struct tab_tablet *tablet;
     struct tab_location location;
@@ -385,7 +404,7 @@ static CH_WAITS struct base_status read_once(struct reader *reader, ch_time dead
     return status;
 }
 
-static struct base_status prepare(struct reader *reader)
+static struct base_status prepare(struct tab_change_reader *reader)
 {
     const request_t *request = reader->request;
     int64_t heartbeat_us = TAB_US_OF(request->heartbeat_duration);
@@ -405,7 +424,7 @@ static struct base_status prepare(struct reader *reader)
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status run(struct reader *reader)
+static CH_WAITS struct base_status run(struct tab_change_reader *reader)
 {
     struct tab_server *server = reader->server;
     ch_time deadline = tab_call_deadline(server, reader->call);
@@ -424,7 +443,7 @@ static CH_WAITS struct base_status run(struct reader *reader)
             status.code = BASE_UNAVAILABLE;
         tab_metadata_forget(server->store.metadata, reader->schema->table,
                             reader->position.rows.start);
-        if (ch_server_stopping(server->rpc) ||
+        if (ch_server_stopping(server->rpc) || reader->dismissed ||
             !tab_route_again(server, &status, reader->torn, attempt, deadline))
             return status;
         base_status_free(&status);
@@ -432,9 +451,44 @@ static CH_WAITS struct base_status run(struct reader *reader)
     }
 }
 
+static void run_reading(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct tab_change_reader *reader = arg;
+    reader->status = run(reader);
+}
+
+/* Not every client resumes after UNAVAILABLE, but each must follow a CloseStream. So a server that
+ * stops ends the stream with one, unless the client has a part of a change or no position yet. */
+static CH_WAITS struct base_status run_for_client(struct tab_change_reader *reader)
+{
+    LIST_INSERT_HEAD(&reader->server->change_readers, reader, link);
+    ch_gather_init(&reader->reading, "change stream");
+    ch_gather_add(&reader->reading, run_reading, reader);
+    ch_gather_wait(&reader->reading);
+    LIST_REMOVE(reader, link);
+    enum base_code code = reader->status.code;
+    if (!reader->dismissed || reader->torn || !reader->position.count || ch_cancelled() ||
+        (code != BASE_UNAVAILABLE && code != BASE_CANCELLED))
+        return reader->status;
+    base_status_free(&reader->status);
+    return send_close(reader, &reader->position.rows, 1);
+}
+
+void tab_changes_dismiss(struct tab_server *server)
+{
+    struct tab_change_reader *reader;
+    LIST_FOREACH(reader, &server->change_readers, link)
+    {
+        reader->dismissed = true;
+        if (!reader->torn) /* otherwise it first sends the rest, and then sees the flag */
+            ch_gate_cancel(&reader->reading.gate);
+    }
+}
+
 static CH_WAITS struct base_status on_read(void *self, struct ch_call *call)
 {
-    struct reader *reader = BASE_NEW(ch_call_arena(call), struct reader);
+    struct tab_change_reader *reader = BASE_NEW(ch_call_arena(call), struct tab_change_reader);
     struct tab_server *server = reader->server = self;
     reader->call = call;
     BASE_TRY(ch_call_recv(call, NULL, (void **)&reader->request));
@@ -447,7 +501,7 @@ static CH_WAITS struct base_status on_read(void *self, struct ch_call *call)
             "This server has %d open change streams. Close some, or add servers", STREAMS_MAX);
     server->change_streams->value++;
     ch_call_set_resumable(call);
-    struct base_status status = run(reader);
+    struct base_status status = tab_call_is_hop(call) ? run(reader) : run_for_client(reader);
     server->change_streams->value--;
     tab_schema_unref(reader->schema);
     base_arena_free(&reader->held[0]);

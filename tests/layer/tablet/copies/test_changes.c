@@ -155,3 +155,91 @@ Test(changes, the_tail_is_read_from_memory_and_all_go_with_the_stream)
 {
     story_run(tail_story, 1, NULL, NULL);
 }
+
+static CH_WAITS struct ch_client_stream *stream_open(struct ch_client *server,
+                                                     const stream_request *request)
+{
+    struct ch_client_stream *stream;
+    OK(ch_client_open(server, DATA(READ_CHANGE_STREAM), NULL, &stream));
+    OK(ch_stream_send(stream, request));
+    OK(ch_stream_close_send(stream));
+    return stream;
+}
+
+/* The next message that is no heartbeat. */
+static CH_WAITS stream_response *record_next(struct ch_client_stream *stream)
+{
+    stream_response *response;
+    do
+        OK(ch_stream_recv(stream, &arena, (void **)&response));
+    while (response && response->stream_record_case == RECORD(HEARTBEAT));
+    return response;
+}
+
+static CH_WAITS void expect_changes(struct ch_client_stream *stream, int from, int to)
+{
+    for (int row = from; row < to; row++) {
+        const stream_response *response = record_next(stream);
+        cr_assert(response && response->stream_record_case == RECORD(DATA_CHANGE));
+        cr_assert(base_bytes_eq_str(ch_bytes_of(response->data_change->row_key), key_of(row)));
+    }
+}
+
+/* Reads through a server that stops, and goes on through another. */
+static CH_WAITS void stop_reading_server(bool has_the_tablet)
+{
+    keep_changes(1);
+    pass_time(5 * CH_S);
+    int first = (server_of(tablets_of(CELL_TABLE)->tablets[0]) + !has_the_tablet) % SERVERS;
+    struct ch_client *stops = ch_client_new(env, cell->servers[first].address, NULL);
+    struct ch_client *stays =
+        ch_client_new(env, cell->servers[(first + 1) % SERVERS].address, NULL);
+    stream_request *request =
+        request_of(DATA(READ_CHANGE_STREAM), "{'tableName':'" CELL_TABLE "'}");
+    struct ch_client_stream *stream = stream_open(stops, request);
+    pass_time(CH_S);
+    write_rows(0, 5);
+    expect_changes(stream, 0, 5);
+    ch_sim_stop_begin(cell->servers[first].node);
+    write_rows(5, 10);
+    const stream_response *last = record_next(stream);
+    cr_assert(last && last->stream_record_case == RECORD(CLOSE_STREAM));
+    cr_assert(last->close_stream->status->code == BASE_OUT_OF_RANGE &&
+              last->close_stream->n_new_partitions == 1);
+    cr_assert_null(record_next(stream));
+    ch_stream_free(stream);
+
+    Google__Bigtable__V2__StreamContinuationTokens tokens =
+        GOOGLE__BIGTABLE__V2__STREAM_CONTINUATION_TOKENS__INIT;
+    tokens.tokens = last->close_stream->continuation_tokens;
+    tokens.n_tokens = last->close_stream->n_continuation_tokens;
+    request->partition = last->close_stream->new_partitions[0];
+    request->start_from_case =
+        GOOGLE__BIGTABLE__V2__READ_CHANGE_STREAM_REQUEST__START_FROM_CONTINUATION_TOKENS;
+    request->continuation_tokens = &tokens;
+    stream = stream_open(stays, request);
+    expect_changes(stream, 5, 10);
+    ch_stream_free(stream);
+    ch_client_free(stops);
+    ch_client_free(stays);
+}
+
+static CH_WAITS void owner_stops_story(void)
+{
+    stop_reading_server(true);
+}
+
+static CH_WAITS void forwarder_stops_story(void)
+{
+    stop_reading_server(false);
+}
+
+Test(changes, a_server_that_stops_tells_its_readers_where_to_go_on)
+{
+    story_run(owner_stops_story, 1, NULL, NULL);
+}
+
+Test(changes, so_does_one_that_passes_the_stream_through)
+{
+    story_run(forwarder_stops_story, 1, NULL, NULL);
+}

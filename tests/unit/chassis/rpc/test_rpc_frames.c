@@ -385,6 +385,30 @@ RPC_TEST_REAL(dismissed_clients_keep_the_calls_that_they_cannot_resume)
     close(fd);
 }
 
+/* Not every client resumes a stream, so a server that stays lets it go on. */
+RPC_TEST_REAL(a_request_to_reconnect_cuts_no_stream)
+{
+    struct base_buf out = { 0 };
+    t->server_options.front = "127.0.0.1:0";
+    echo_connect(t);
+    int fd = connect_from("127.0.0.1", ch_server_front(t->server));
+    put_greeting(&out);
+    put_begin(&out, 1, HEALTH_WATCH);
+    put_frame(&out, DATA, END_STREAM, 1, BASE_BYTES_LIT("\0\0\0\0\0"));
+    cr_assert_eq(send(fd, out.data, out.len, 0), (ssize_t)out.len);
+    base_buf_clear(&out);
+    ECHO_AWAIT(t, t->server->call_count == 1);
+    struct ch_tcall *call = t->server->calls->tcall;
+    ch_call_set_resumable(t->server->calls);
+    ch__http2_ask_to_reconnect(call);
+    put_frame(&out, PING, ACK, 0, BASE_BYTES_LIT(CH__H2_DRAIN_PING));
+    cr_assert_eq(send(fd, out.data, out.len, 0), (ssize_t)out.len);
+    base_buf_free(&out);
+    ECHO_AWAIT(t, call->connection->gone_away);
+    cr_assert(!call->dismissal.pos, "no timer may end it");
+    close(fd);
+}
+
 /* ---- the flood of a project ---- */
 
 static struct base_status key_of_token(void *self, const char *authorization, struct ch_key *key)
