@@ -169,6 +169,8 @@ static CH_WAITS void verdict_print(struct cli *cell, void *arg)
                BASE_FMT(durability->text));
     else if (has_blockstore(cell))
         puts("may fail now: not known, because the blockmaster did not answer");
+    for (size_t i = 0; i < verdict->n_next_failures; i++)
+        printf("next failure: %.*s\n", BASE_FMT(verdict->next_failures[i]->text));
     printf("\n");
     if (verdict->n_views)
         views_print(cell, verdict);

@@ -53,20 +53,21 @@ struct inquiry {
 
 /* ---- groups ---- */
 
-/* A member's target is an address, or /CELL/JOB/INDEX. */
-static bool is_alive(const struct inquiry *q, const struct console_census *alive,
-                     ProtobufCBinaryData member)
+/* The machine on which a member answers, or NULL. A member of another zone is taken to answer, on
+ * the machine "". A member's target is an address, or /CELL/JOB/INDEX. */
+static const char *machine_of(const struct inquiry *q, const struct console_census *alive,
+                              ProtobufCBinaryData member)
 {
     const char *target = base_bytes_cstr(q->arena, ch_bytes_of(member));
     const char *own = base_arena_printf(q->arena, "/%s/", q->cell->name);
 
     if (*target == '/' && strncmp(target, own, strlen(own)) != 0)
-        return true;
+        return "";
     for (size_t i = 0; i < alive->count; i++)
         if (*target == '/' ? same(target + strlen(own), alive->processes[i].name)
                            : same(target, alive->processes[i].address))
-            return true;
-    return false;
+            return alive->processes[i].machine;
+    return NULL;
 }
 
 /* Whether a successor learns at the voter's target. The voter's own disk is gone then. */
@@ -105,12 +106,17 @@ static CH_WAITS struct console__group group_ask(struct inquiry *q,
         group.led = group.led || told[i]->leader.len > 0;
         newest = !newest || told[i]->commit > newest->commit ? told[i] : newest;
     }
+    group.machines = BASE_NEW_ARRAY(q->arena, const char *, newest ? newest->n_members : 0);
     for (size_t i = 0; newest && i < newest->n_members; i++)
         if (newest->members[i]->member && newest->members[i]->member->voter) {
             ProtobufCBinaryData target = newest->members[i]->member->target;
+            const char *machine =
+                is_succeeded(newest, target) ? NULL : machine_of(q, &members, target);
 
             group.voters++;
-            group.alive += is_alive(q, &members, target) && !is_succeeded(newest, target);
+            group.alive += machine != NULL;
+            if (machine && *machine)
+                group.machines[group.machine_count++] = machine;
         }
     return group;
 }

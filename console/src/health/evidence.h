@@ -60,7 +60,15 @@ struct console__group {
     const char *name;
     int voters, alive; /* voters in other zones count as alive */
     bool led;
+    const char **machines; /* of this zone's voters that are alive */
+    size_t machine_count;
 };
+
+/* How many more voters the group may lose. Below 0: it has no majority. */
+static inline int spare_of(const struct console__group *group)
+{
+    return group->alive - (group->voters / 2 + 1);
+}
 
 struct console__evidence {
     const char *cell;

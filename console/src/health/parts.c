@@ -83,6 +83,46 @@ static void silent_machine_say(struct verdict *v, const char *name, const char *
         "strata machine list", page);
 }
 
+static bool has_clustermaster(struct verdict *v, const machine_proto *machine)
+{
+    const Strata__Clustermgr__V1__ListMachinesReply *all = v->seen->census.machines;
+    struct base_bytes host = base_bytes_str(TEXT(v, "%s:", STR(v, machine->address)));
+
+    for (size_t i = 0; i < all->n_masters; i++)
+        if (base_bytes_starts_with(ch_bytes_of(all->masters[i]), host))
+            return true;
+    return false;
+}
+
+static bool has_task(const struct verdict *v, const machine_proto *machine, const char *job)
+{
+    for (size_t i = 0; i < v->seen->census.tasks->n_tasks; i++) {
+        const task_proto *task = v->seen->census.tasks->tasks[i];
+
+        if (is(task->job, job) &&
+            base_bytes_eq(ch_bytes_of(task->machine), ch_bytes_of(machine->name)))
+            return true;
+    }
+    return false;
+}
+
+/* Masters stay where they are, because callers know their addresses. NULL: the machine has none. */
+static const char *masters_advice(struct verdict *v, const machine_proto *machine)
+{
+    bool cluster = has_clustermaster(v, machine), block = has_task(v, machine, "blockmaster");
+    const char *name = STR(v, machine->name);
+
+    if (!cluster && !block)
+        return NULL;
+    return TEXT(v,
+                "start %s again, or if it is lost for good, run `strata machine replace %s`; only "
+                "a command replaces its %s",
+                name, name,
+                cluster && block ? "clustermaster and blockmaster"
+                : cluster        ? "clustermaster"
+                                 : "blockmaster");
+}
+
 static void machine_judge(struct verdict *v, const machine_proto *machine)
 {
     const char *name = STR(v, machine->name), *page = TEXT(v, "machines/%s", name);
@@ -97,7 +137,8 @@ static void machine_judge(struct verdict *v, const machine_proto *machine)
         return;
     if (!machine->up)
         SAY(v, "machine_down", planned ? NOTE : WARNING, name, TEXT(v, "machine %s is down", name),
-            cause, "strata machine list", page);
+            cause, "strata machine list", page,
+            .advice = planned ? NULL : masters_advice(v, machine));
     else if (is_silent(v->seen, name))
         silent_machine_say(v, name, page);
 }
@@ -164,12 +205,6 @@ static void silence_judge(struct verdict *v, const struct console_process *proce
             .under = about_machine(v, "machine_silent", process->machine));
 }
 
-/* How many more voters the group may lose. Below 0: it has no majority. */
-static int spare_of(const struct console__group *group)
-{
-    return group->alive - (group->voters / 2 + 1);
-}
-
 static void group_judge(struct verdict *v, const struct console__group *group)
 {
     if (!group->led)
@@ -181,17 +216,6 @@ static void group_judge(struct verdict *v, const struct console__group *group)
                 : "its members are electing one, or cannot reach each other",
             strstr(group->name, "shard") ? "strata shards" : "strata masters", "machines",
             .under = console__outage(v));
-}
-
-static bool has_clustermaster(struct verdict *v, const machine_proto *machine)
-{
-    const Strata__Clustermgr__V1__ListMachinesReply *all = v->seen->census.machines;
-    struct base_bytes host = base_bytes_str(TEXT(v, "%s:", STR(v, machine->address)));
-
-    for (size_t i = 0; i < all->n_masters; i++)
-        if (base_bytes_starts_with(ch_bytes_of(all->masters[i]), host))
-            return true;
-    return false;
 }
 
 /* `strata recover cluster` refuses one of several zones. It also refuses a cluster whose state is
@@ -261,23 +285,6 @@ static void blocks_judge(struct verdict *v, const console_blocks *blocks)
             "strata ps blockserver", "operations", .under = console__outage(v));
 }
 
-/* How many more machines with blockservers may fail. An append needs two, where there are two. */
-static int servers_spare(const console_blocks *blocks)
-{
-    int machines = 0;
-
-    for (size_t i = 0; i < blocks->n_servers; i++) {
-        bool first = blocks->servers[i]->live;
-
-        for (size_t k = 0; first && k < i; k++)
-            first = !blocks->servers[k]->live ||
-                    !base_bytes_eq(ch_bytes_of(blocks->servers[k]->machine),
-                                   ch_bytes_of(blocks->servers[i]->machine));
-        machines += first;
-    }
-    return machines - 2;
-}
-
 /* Whether a blockserver may have failed, and repair does not know it yet. The blockmaster's reply
  * is older than the timeout of a call to such a server, so both count. */
 static bool a_blockserver_is_silent(const struct console__evidence *seen)
@@ -296,7 +303,9 @@ static CONSOLE_PB(Durability) * durability_of(struct verdict *v, const console_b
 {
     CONSOLE_PB(Durability) *out = CONSOLE_NEW(v->arena, Durability, durability);
     const console__finding *degraded = console__said(v, "machine_degraded", NULL);
-    int spare = degraded && degraded->severity == CRITICAL ? 0 : MIN(1, servers_spare(blocks));
+    int spare = degraded && degraded->severity == CRITICAL
+                    ? 0
+                    : MIN(1, console__blockservers_spare(blocks));
 
     for (size_t i = 0; i < v->seen->group_count; i++)
         spare = MIN(spare, spare_of(&v->seen->groups[i]));

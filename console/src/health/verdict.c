@@ -115,6 +115,7 @@ CONSOLE_PB(Status) * console__judge(const struct console__evidence *seen, struct
     } else {
         console__judge_partial(v);
         console__judge_parts(v);
+        console__judge_next_failure(v);
         console__judge_space(v);
         console__judge_damage(v);
         console__judge_work(v);

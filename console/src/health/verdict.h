@@ -47,6 +47,11 @@ void console__judge_views(struct verdict *v);   /* views.c: materialized views *
 void console__judge_load(struct verdict *v);    /* load.c: slow disks, keys, projects, CPU */
 void console__judge_threads(struct verdict *v); /* threads.c, for load.c: the limiting thread */
 
+/* next_failure.c */
+void console__judge_next_failure(struct verdict *v);
+/* How many more machines with blockservers may fail. An append needs two, where there are two. */
+int console__blockservers_spare(const console_blocks *blocks);
+
 /* The message about a machine, link or storage task that has failed. NULL: none has. */
 console__finding *console__outage(const struct verdict *v);
 bool console__is_cut_link(const PROCESS_PB(Trouble) * trouble);

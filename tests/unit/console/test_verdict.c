@@ -150,6 +150,49 @@ Test(verdict, nothing_may_fail_while_a_blockserver_is_silent)
     cr_assert(!status->durability->disks_may_fail && !status->durability->machines_may_fail);
 }
 
+static const char *next_failures(void)
+{
+    const char *text = "";
+
+    verdict();
+    for (size_t i = 0; i < status->n_next_failures; i++)
+        text = base_arena_printf(&arena, "%s%.*s", text, BASE_FMT(status->next_failures[i]->text));
+    return text;
+}
+
+Test(verdict, says_what_the_next_failure_would_stop)
+{
+    const char *machines[] = { "m0", "m1", "m2", "m3" };
+    struct console__group groups[] = { { "clustermaster", 3, 3, true, machines, 3 },
+                                       { "shard-0", 3, 3, true, machines, 3 },
+                                       { "shard-1", 3, 3, true, machines + 1, 3 },
+                                       { "shard-2", 3, 3, true, machines + 1, 3 } };
+    well_cell(5);
+    seen.groups = groups;
+    seen.group_count = 4;
+    cr_assert_str_empty(next_failures());
+    groups[2] = (struct console__group){ "shard-1", 3, 2, true, machines + 1, 2 };
+    cr_assert_str_eq(next_failures(),
+                     "If m1 or m2 fails, Datastore stops for the databases on shard-1.");
+    groups[3] = (struct console__group){ "shard-2", 3, 2, true, machines + 2, 2 };
+    groups[0] = (struct console__group){ "clustermaster", 3, 2, true, machines, 2 };
+    cr_assert_str_eq(
+        next_failures(),
+        "If m0 fails, the whole cluster stops, because the clustermasters lose their majority."
+        "If m1 fails, the whole cluster stops, because the clustermasters lose their majority."
+        "If m2 fails, Datastore stops for the databases on shard-1 and shard-2."
+        "If m3 fails, Datastore stops for the databases on shard-2.");
+}
+
+Test(verdict, names_the_command_that_replaces_a_lost_master)
+{
+    well_cell(3);
+    last_machine_dies(TASK(LOST));
+    cr_assert(verdict() && !strstr(LIMIT(advice), "machine replace"));
+    seen.census.tasks->tasks[2]->job = ch_data_str("blockmaster");
+    SAYS(advice, "run `strata machine replace m2`; only a command replaces its blockmaster");
+}
+
 Test(verdict, a_partial_failure_comes_before_its_symptoms)
 {
     well_cell(3);
