@@ -153,7 +153,14 @@ void con_log_replaced(struct con_log *log, uint64_t term)
 struct base_status con_log_add(struct con_log *log, const struct con_member *member,
                                ch_time deadline)
 {
-    return log->ops->add(log, member, deadline);
+    return log->ops->add(log, member, 0, deadline);
+}
+
+struct base_status con_log_succeed(struct con_log *log, const struct con_member *member,
+                                   uint64_t leaving, ch_time deadline)
+{
+    BASE_ASSERT(member->voter && member->id != leaving);
+    return log->ops->add(log, member, leaving, deadline);
 }
 
 struct base_status con_log_remove(struct con_log *log, uint64_t member, ch_time deadline)

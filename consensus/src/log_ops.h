@@ -30,7 +30,7 @@ struct con_log_ops {
     void (*found)(struct con_log *log);                         /* may be NULL */
     void (*replaced)(struct con_log *log, uint64_t term);       /* may be NULL */
     struct base_status (*add)(struct con_log *log, const struct con_member *member,
-                              ch_time deadline) CH_WAITS_SLOT;
+                              uint64_t leaving, ch_time deadline) CH_WAITS_SLOT;
     struct base_status (*remove)(struct con_log *log, uint64_t member,
                                  ch_time deadline) CH_WAITS_SLOT;
     struct base_status (*transfer)(struct con_log *log, uint64_t member,

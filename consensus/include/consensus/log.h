@@ -187,7 +187,7 @@ void con_log_found(struct con_log *log);
 /* For an owner that has learnt a term of the group elsewhere. If it is of a later generation
  * (consensus/recover.h), this member takes no further part. */
 void con_log_replaced(struct con_log *log, uint64_t term);
-/* The next three calls work on the leader. Each waits until the change is committed. After the
+/* The next four calls work on the leader. Each waits until the change is committed. After the
  * deadline the change may still happen.
  * - con_log_add: the member first learns the log. It becomes a voter (or witness) when it has
  *   caught up. An older member with the same target leaves in that step, because it is the same
@@ -198,6 +198,10 @@ void con_log_replaced(struct con_log *log, uint64_t term);
  * commit nothing. This FAILED_PRECONDITION names the silent members. */
 struct base_status con_log_add(struct con_log *log, const struct con_member *member,
                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
+/* As con_log_add for a voter, and the member `leaving` goes in the step that gives the vote. So the
+ * group never needs both for a majority. `leaving` may be 0. */
+struct base_status con_log_succeed(struct con_log *log, const struct con_member *member,
+                                   uint64_t leaving, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 struct base_status con_log_remove(struct con_log *log, uint64_t member,
                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Hands leadership over, and waits until another member leads. `member` 0: the one with the

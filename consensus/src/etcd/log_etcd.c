@@ -328,7 +328,7 @@ static void etcd_look(struct con_log *self, struct con_log_view *view)
 /* ---- members ---- */
 
 static CH_WAITS struct base_status etcd_add(struct con_log *self, const struct con_member *member,
-                                            ch_time deadline)
+                                            uint64_t leaving, ch_time deadline)
 {
     return base_status_make(BASE_UNIMPLEMENTED,
                             "every process that runs is a member of a log in etcd: start one more");

@@ -241,7 +241,7 @@ void con__chunk_store(struct con__group *group) CH_WAITS;
 /* ---- group_member.c ---- */
 void con__group_look(struct con_log *log, struct con_log_view *view);
 struct base_status con__group_add(struct con_log *log, const struct con_member *member,
-                                  ch_time deadline) CH_WAITS;
+                                  uint64_t leaving, ch_time deadline) CH_WAITS;
 struct base_status con__group_remove(struct con_log *log, uint64_t member,
                                      ch_time deadline) CH_WAITS;
 struct base_status con__group_transfer(struct con_log *log, uint64_t member,

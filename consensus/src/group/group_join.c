@@ -264,7 +264,7 @@ static CH_WAITS void own_target_change(struct con__group *group)
     struct con_member self = { .id = group->store.member, .voter = true };
 
     snprintf(self.address, sizeof(self.address), "%s", group->self);
-    base_status_drop(con__group_add(&group->base, &self, ch_in(group->env, ASK_MS * CH_MS)));
+    base_status_drop(con__group_add(&group->base, &self, 0, ch_in(group->env, ASK_MS * CH_MS)));
 }
 
 /* When to ask although this member is in the configuration: when it has heard no leader for an

@@ -77,6 +77,7 @@ struct wish {
     enum wish_kind kind;
     struct con_member member; /* GONE: its id */
     uint64_t since;           /* it was a member at this index; 0: it was none */
+    uint64_t leaving;         /* VOTER: the member that goes when this one gets its vote, or 0 */
 };
 enum step { STEP_DONE, STEP_CHANGE, STEP_FULL, STEP_REMOVED };
 
@@ -117,6 +118,7 @@ static enum step wish_step(const struct con_config *now, const struct wish *wish
         return STEP_DONE;
     member.voter = true;
     same_target_remove(next, &member);
+    (void)con_config_remove(next, wish->leaving);
     return con_config_put(next, &member) ? STEP_CHANGE : STEP_FULL;
 }
 
@@ -244,10 +246,11 @@ static struct base_status target_check(const struct con__group *group,
 }
 
 struct base_status con__group_add(struct con_log *log, const struct con_member *member,
-                                  ch_time deadline)
+                                  uint64_t leaving, ch_time deadline)
 {
     struct con__group *group = con__group_of(log);
-    struct wish wish = { member->voter || member->witness ? WISH_VOTER : WISH_LEARNER, *member };
+    struct wish wish = { member->voter || member->witness ? WISH_VOTER : WISH_LEARNER, *member,
+                         .leaving = leaving };
     struct base_status status;
 
     if (!group->node)
