@@ -6,6 +6,7 @@
 
 #define CH_CHOSEN_JOB "txserver"
 enum { CH_CHOSEN_LEVEL = 6, CH_CHOSEN_MIN = 3, CH_CHOSEN_MAX = 256 };
+enum { CH_TASK_SILENT_LEVEL = 7 }; /* below it, such a task is CH_TASK_CHOSEN */
 
 /* The txservers write this name. It begins with CH_TASK_CHOSEN or CH_TASK_NONE for each index, as
  * in "+-++", and the rest is their own. The same command adds the new tasks to the job, and stops
@@ -16,7 +17,8 @@ enum { CH_CHOSEN_LEVEL = 6, CH_CHOSEN_MIN = 3, CH_CHOSEN_MAX = 256 };
 /* The clustermaster writes this name, as in "812 1 4 r-dr":
  * - the version of the choice that it describes, or 0;
  * - 1 if a further task would find a machine, else 0;
- * - the hosts that the tasks use or could use, of which at most one is unused;
+ * - while a task is saturated, the hosts that the tasks use, and one more if an unused one would
+ *   relieve it; otherwise 0. Version 1.4.0 counts them at any load;
  * - a state for each index. */
 #define CH_OFFER_NAME "/%s/scaling/txserver/offer"
 
@@ -27,6 +29,7 @@ enum ch_task_state {
     CH_TASK_UNPLACED = 'u', /* it has neither a machine nor data */
     CH_TASK_DRAINING = 'd', /* its machine is being drained */
     CH_TASK_GONE = 'g',     /* the same, but it is not healthy, so no step waits for its answer */
+    CH_TASK_SILENT = 's',   /* its machine is unreachable, and neither drained nor in maintenance */
 };
 
 #endif

@@ -14,6 +14,8 @@
 #include "chassis/sync.h"
 
 enum { CH_COMBINE_OPS_MAX = 256 };
+/* A crowded server answers in bursts. So only a longer pause than this shows that it is silent. */
+enum { CH_CROWDED_SILENCE_MS = 500 };
 
 /* One operation. It lives in the memory of the fiber that waits for it. */
 struct ch_combined {
@@ -54,8 +56,9 @@ struct ch_combiner_kind {
     size_t ops_max, bytes_max, keys_max; /* of a message */
     /* For reads of which a few may be slow, and must not hold up the others. A full message goes at
      * once. An operation is sent alone, perhaps for a second time, when it has waited 200 ms, or
-     * when its shared message was refused as too large or unknown. The first operation lets the
-     * other ready fibers run, so that theirs can share its message. */
+     * when its shared message was refused as too large or unknown. It waits longer while the
+     * server's answers keep coming and say `crowded`. The first operation lets the other ready
+     * fibers run, so that theirs can share its message. */
     bool impatient;
     /* Makes the call. It must not use the operations after its first wait, as ch_client_call does
      * not, because their callers may have left by then. */
@@ -85,9 +88,10 @@ struct ch_combiner {
     bool sharing;     /* the last message had several operations */
     /* An adaptive window's fastest round trips, in this period and the one before. */
     ch_time fastest, fastest_before, period_end;
-    ch_time delay;        /* from one message to the next, while any is in flight */
-    struct ch_cond hurry; /* ends that delay */
-    bool crowded;         /* at the last answer */
+    ch_time delay;         /* from one message to the next, while any is in flight */
+    struct ch_cond hurry;  /* ends that delay */
+    bool crowded;          /* at the last answer */
+    ch_time patient_until; /* a crowded server counts as answering until then */
 };
 /* Shared messages run in `gate`. Everything is borrowed, and there is nothing to free. */
 void ch_combiner_init(struct ch_combiner *combiner, const struct ch_combiner_kind *kind, void *self,

@@ -12,7 +12,8 @@
  * for a core or for its CPU quota. The thread is saturated when their sum is near 1. */
 struct ch_thread_load {
     float busy, starved;
-    float writing; /* the part of `busy` that went to writes */
+    float writing;  /* the part of `busy` that went to writes */
+    float scanning; /* the part of `busy` that went to calls of ch_thread_load_scans */
 };
 /* The load in the last second, or since the previous call if that is longer ago. It is cheap enough
  * for every request. */
@@ -27,11 +28,13 @@ static inline bool ch_thread_is_crowded(struct ch_env *env)
 /* The load since the previous call with this mark, which is all zeros before the first. */
 struct ch_load_mark {
     ch_time at;
-    uint64_t busy_ns, starved_ns, fibers_ns, writing_ns;
+    uint64_t busy_ns, starved_ns, fibers_ns, writing_ns, scanning_ns;
 };
 struct ch_thread_load ch_thread_load_since(struct ch_env *env, struct ch_load_mark *mark);
 /* Counts the rest of the running call as writing. ch_work_for_writers implies it. */
 void ch_thread_load_writes(void);
+/* Counts the rest of the running fiber as scanning. */
+void ch_thread_load_scans(void);
 /* Sets the load of a simulated env, which is 0 otherwise. */
 void ch_thread_load_simulate(struct ch_env *env, struct ch_thread_load load);
 /* Whether two addresses, "host:port", are on one host. Work that moves between their processes does

@@ -10,7 +10,8 @@
 enum { WORD_BYTES_MAX = 80 };
 
 static const struct ch_level levels[] = {
-    [7] = { "unreleased", "backups that record their feature level" },
+    [7] = { "unreleased",
+            "backups that record their feature level; automatic replacement of lost txservers" },
     [6] = { "1.4.0", "materialized views; automatic scaling; indexes of keys inside entity values; "
                      "compressed logs; separate files for old versions; imports, clones and bulk "
                      "deletes that outlive their server" },

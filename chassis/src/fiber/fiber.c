@@ -128,6 +128,7 @@ static void slice_end(struct ch_loop *loop, struct ch_fiber *fiber)
     (fiber->payer ? fiber->payer : &loop->system)->busy_ns += slice;
     loop->fibers_ns += slice;
     loop->writing_ns += fiber->writing ? slice : 0;
+    loop->scanning_ns += fiber->scanning ? slice : 0;
     loop->slice_start = now;
 }
 
@@ -365,6 +366,7 @@ struct base_status ch_gate_spawn_inherit(struct ch_gate *gate, const char *name,
     if (parent && parent->env == gate->env) {
         gate->fibers->payer = parent->payer; /* the newest fiber is its gate's first */
         gate->fibers->writing = parent->writing;
+        gate->fibers->scanning = parent->scanning;
     }
     return BASE_STATUS_OK;
 }

@@ -58,6 +58,7 @@ struct ch_fiber {
     struct ch_wait_node *waiting; /* NULL: running or ready */
     bool cancelled, finished;
     bool writing;     /* see ch_thread_load_writes */
+    bool scanning;    /* see ch_thread_load_scans */
     uint32_t no_wait; /* depth of no-wait sections */
     uint32_t mutexes; /* held; asserted 0 at the end */
     void *fake_stack; /* ASan */
@@ -77,6 +78,7 @@ struct ch_loop {
     ch_time slice_start;
     struct ch__payer system;
     uint64_t fibers_ns, writing_ns; /* for which all fibers had the loop, and the writing ones */
+    uint64_t scanning_ns;           /* and the scanning ones */
     struct ch_wait_list background; /* fibers that gave way (ch_yield_background) */
     ch_time background_due;         /* then one of them runs, whatever else is ready */
     bool turned;                    /* by ch_loop_run_ready; the simulator has its own way */

@@ -35,8 +35,9 @@ struct ch_thread_load ch_thread_load_since(struct ch_env *env, struct ch_load_ma
     struct ch_loop_times times = ch_loop_times(env);
     struct ch_load_mark old = *mark;
     struct ch_thread_load load = { 0 };
-    *mark = (struct ch_load_mark){ ch_now(env), times.busy_ns, times.starved_ns,
-                                   env->loop->fibers_ns, env->loop->writing_ns };
+    *mark = (struct ch_load_mark){ ch_now(env),           times.busy_ns,
+                                   times.starved_ns,      env->loop->fibers_ns,
+                                   env->loop->writing_ns, env->loop->scanning_ns };
     if (!old.at || mark->at == old.at)
         return load;
     float length = (float)(mark->at - old.at);
@@ -44,8 +45,9 @@ struct ch_thread_load ch_thread_load_since(struct ch_env *env, struct ch_load_ma
     /* The time waited is 0 while /proc cannot be read. */
     if (old.starved_ns && mark->starved_ns > old.starved_ns)
         load.starved = (float)(mark->starved_ns - old.starved_ns) / length;
-    load.writing = load.busy * (float)(mark->writing_ns - old.writing_ns) /
-                   (float)(mark->fibers_ns - old.fibers_ns + 1);
+    float busy_per_ns = load.busy / (float)(mark->fibers_ns - old.fibers_ns + 1);
+    load.writing = busy_per_ns * (float)(mark->writing_ns - old.writing_ns);
+    load.scanning = busy_per_ns * (float)(mark->scanning_ns - old.scanning_ns);
     return load;
 }
 
@@ -60,6 +62,11 @@ struct ch_thread_load ch_thread_load(struct ch_env *env)
 void ch_thread_load_writes(void)
 {
     ch_fiber_current()->writing = true;
+}
+
+void ch_thread_load_scans(void)
+{
+    ch_fiber_current()->scanning = true;
 }
 
 void ch_thread_load_simulate(struct ch_env *env, struct ch_thread_load load)

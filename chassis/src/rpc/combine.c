@@ -108,6 +108,8 @@ static CH_WAITS struct base_status send_calls(struct ch_combiner *combiner,
     ch_time sent = ch_now(combiner->env);
     combiner->sharing = count > 1;
     BASE_TRY(combiner->kind->send(combiner->self, &message));
+    combiner->patient_until =
+        message.crowded ? ch_in(combiner->env, CH_CROWDED_SILENCE_MS * CH_MS) : 0;
     if (combiner->kind->is_urgent ? message.typical : !combiner->kind->windowless)
         adapt(combiner, ch_now(combiner->env) - sent, &message);
     *results = message.results;
@@ -296,6 +298,11 @@ static CH_WAITS void wait_turn(struct ch_combiner *combiner, struct ch_combined 
             CH_TRACE_WAIT(combiner->kind->waits_for, ch_cond_wait(&call->changed, until));
         if (outcome == CH_OK)
             continue;
+        /* At a crowded server all operations are slow. To send each again would double its work. */
+        if (outcome == CH_TIMEOUT && until < MIN(call->deadline, combiner->patient_until)) {
+            until = MIN(MIN(call->deadline, combiner->patient_until), until + PATIENCE_MS * CH_MS);
+            continue;
+        }
         if (call->state == CALL_WAITING) {
             TAILQ_REMOVE(&combiner->calls, call, link);
             combiner->waiting--;

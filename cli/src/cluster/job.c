@@ -5,6 +5,7 @@
 
 #include "cluster.h"
 #include "clustermgr/job.h"
+#include "zones/first_shards.h"
 
 /* Updates the job, or kills it when `next` is NULL. Asks first or refuses when that could hurt. */
 static CH_WAITS struct base_status change(struct cli *cli, const char *name, CLI_PB(JobSpec) * next,
@@ -151,6 +152,8 @@ static CH_WAITS int job_submit(struct cli *cli, const struct cli_args *args)
     struct base_status status = cli_job_read(cli, args->words[0], &spec);
 
     if (!base_failed(status))
+        status = cli_first_shards_check(cli, cli_first_shards_of(cli, spec));
+    if (!base_failed(status))
         status = cli_job_submit(cli, spec);
     if (!base_failed(status))
         base_status_drop(starts_watch(cli, spec));
@@ -162,6 +165,8 @@ static CH_WAITS int job_update(struct cli *cli, const struct cli_args *args)
     CLI_PB(JobSpec) *spec = NULL;
     struct base_status status = cli_job_read(cli, args->words[0], &spec);
 
+    if (!base_failed(status))
+        status = cli_first_shards_check(cli, cli_first_shards_of(cli, spec));
     if (!base_failed(status))
         status = change(cli, cli_str(cli, spec->name), spec, true, cli_has(args, "--yes"));
     return cli_exit(cli, status);

@@ -23,6 +23,7 @@
 #include "old_cell.h"
 #include "up_jobs.h"
 #include "scaling.h"
+#include "zones/first_shards.h"
 
 enum {
     MACHINES_DEFAULT = 3,
@@ -367,6 +368,7 @@ static CH_WAITS struct base_status jobs_submit(struct up *up)
         BASE_TRY(cli_scaling_set(up->cli, true));
     if (up->web_access)
         BASE_TRY(cli_web_access_set(up->cli, up->web_access, up->cli->cell.emulator));
+    up->jobs.of_new_zone = up->founds || *up->cli->cell.first_zone;
     return cli_up_jobs_submit(up->cli, &up->jobs, up->choices);
 }
 
@@ -535,6 +537,9 @@ static CH_WAITS int up_run(struct up *up)
     if (recovering)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "a recovery did not finish; strata recover cluster completes it");
+    if (!base_failed(status) && up->jobs.shards && cli_is_fleet(cli) && !*cli->cell.first_zone)
+        status = base_status_make(BASE_FAILED_PRECONDITION,
+                                  "--shards is for a new cluster, because it cannot change");
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
 
     if (!base_failed(status))
@@ -607,6 +612,7 @@ static struct up up_of_flags(struct cli *cli, const struct cli_args *args)
 
     up.wanted_ports[0] = port_wanted(args, "--datastore-port");
     up.wanted_ports[1] = port_wanted(args, "--bigtable-port");
+    up.jobs.shards = (unsigned)cli_number(args, "--shards", 0);
     up.jobs_dir = cli_text(args, "--jobs", NULL);
     up.choices = (cli_has(args, "--enforce-indexes") ? CLU_IF_ENFORCE_INDEXES : 0) |
                  (cli_has(args, "--allow-reset") ? CLU_IF_ALLOW_RESET : 0);
@@ -651,6 +657,8 @@ static CH_WAITS int cluster_init(struct cli *cli, const struct cli_args *args)
         return CLI_USAGE;
     if (cli_has(args, "--witness") && !cli_has(args, "--zone-of"))
         return cli_usage(args, "--witness needs --zone-of");
+    if (cli_has(args, "--shards") && cli_has(args, "--zone-of"))
+        return cli_usage(args, "--shards is for the first zone; a further zone takes its number");
     if (cli_etcd_flags_fault(args))
         return cli_usage(args, "%s", cli_etcd_flags_fault(args));
     for (size_t i = 0; i < CLI_FRONT_CONSOLE; i++)
@@ -669,6 +677,9 @@ static CH_WAITS int cluster_init(struct cli *cli, const struct cli_args *args)
     { "--bigtable-port", CLI_NUMBER, "PORT", \
       "The Bigtable port. The default is 8086, and 0 takes any free port.", 0, UINT16_MAX }, \
     { "--allow-reset", CLI_SWITCH, NULL, "Let POST /reset delete all entities, for tests." }, \
+    { "--shards", CLI_NUMBER, "N", \
+      "The shards on which databases begin. It cannot change later. The default is 12 for " \
+      "cluster init, and 4 for up.", 1, CLI_FIRST_SHARDS_MAX }, \
     { "--jobs", CLI_PATH, "DIR", "Use the job files of this directory." }, \
     { "--timeout", CLI_DURATION, "DURATION", \
       "How long to wait for the cluster to start. The default is 90s.", \

@@ -16,6 +16,8 @@ struct cli_up_job {
 struct cli_up_jobs {
     struct cli_up_job all[CLI_JOBS_MAX];
     size_t count;
+    bool of_new_zone; /* no txserver has ever run there */
+    unsigned shards;  /* as --shards gives them, or 0 */
 };
 
 /* Reads and checks the files. `dir` NULL: $STRATA_JOBS_DIR, else jobs/ beside the binaries. */

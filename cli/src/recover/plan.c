@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "backup/schedule.h"
+#include "chassis/chosen.h"
 #include "chassis/levels.h"
 #include "chassis/version.h"
 #include "clustermgr/credentials.h"
@@ -330,6 +331,13 @@ static CH_WAITS struct base_status remains_judge(struct cli *cli, const struct c
             name_of(cli, remains, base_arena_printf(arena, BAK_RECORD_NAME, cell)), arena,
             &backups)) == BASE_OK)
         plan->backup = cli_recover_backup_text(cli, &backups);
+    plan->txserver = -1;
+    for (uint32_t i = 0; i < CH_CHOSEN_MAX; i++) {
+        const char *machine = clu_remains_pin(remains, CH_CHOSEN_JOB, i);
+
+        if (machine && strcmp(machine, plan->master.survivors[0]) == 0)
+            plan->txserver = (int)i;
+    }
     BASE_TRY(machines_known_check(cli, remains, plan));
     return block_log_choose(cli, remains, plan);
 }
@@ -517,25 +525,22 @@ static CH_WAITS void shard_print(struct cli *cli, const char *dir)
         printf("    Its log is damaged: %s\n", log.damage);
 }
 
+/* Only the pinned task's directory counts. Any other is from a txserver that has been replaced. */
 void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan)
 {
     const char *machine = plan->master.survivors[0];
-    char **tasks, **shards;
+    const char *dir = base_arena_printf(&cli->arena, "%s/tasks/txserver/%d", plan->master.agent_dir,
+                                        plan->txserver);
+    char **shards;
+    size_t count = plan->txserver < 0 ? 0 : paths_list(cli, dir, "shard-", &shards);
 
     printf("Each shard that gets no leader is founded again on the data table and a surviving log. "
            "It loses nothing up to the time of its log, here on %s:\n",
            machine);
-    size_t count =
-        paths_list(cli, base_arena_printf(&cli->arena, "%s/tasks/txserver", plan->master.agent_dir),
-                   "", &tasks);
-
-    for (size_t i = 0; i < count; i++) {
-        if (strchr(strrchr(tasks[i], '/'), '.')) /* INDEX.data, or an old directory */
-            continue;
-        for (size_t k = 0, logs = paths_list(cli, tasks[i], "shard-", &shards); k < logs; k++)
-            shard_print(cli, shards[k]);
-    }
-    if (cli->cell.machine_count > 3)
-        printf("Any other shard has no log on this machine. The recovery prints its time, if "
-               "another survivor has a log.\n");
+    for (size_t i = 0; i < count; i++)
+        shard_print(cli, shards[i]);
+    if (cli->cell.machine_count > 3 || count == 0)
+        printf("%s shard has no log on this machine. The recovery prints its time, if "
+               "another survivor has a log.\n",
+               count ? "Any other" : "Each");
 }

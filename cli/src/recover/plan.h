@@ -26,6 +26,7 @@ struct cli_recovery {
     bool lacks_root; /* the damage has cost the record of the root tablet */
     int64_t master_last_us;
     uint32_t level;
+    int txserver; /* the index of the one that is pinned to the first survivor; -1: none is */
     struct blk_recover_report report;
     const char *backup; /* the last good one; NULL: none is known */
 };

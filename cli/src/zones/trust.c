@@ -13,6 +13,7 @@
 #include "chassis/zones.h"
 #include "clustermgr/credentials.h"
 #include "shards.h"
+#include "txlayer/plan.h"
 
 struct zone {
     const char *dir, *name;
@@ -20,6 +21,7 @@ struct zone {
     struct base_bytes authority;
     struct ch_roster roster;
     struct cli_record record;
+    struct base_bytes shards; /* the value of TXN_FIRST_SHARDS_NAME */
 };
 
 static CH_WAITS struct base_status zones_read(struct cli *cli, struct ch_zone **zones,
@@ -62,6 +64,8 @@ static CH_WAITS struct base_status zone_ask(struct cli *cli, const char *context
     zone->name = cli->cell.cell;
     zone->first = count > 0 ? zones[0].name : zone->name;
     zone->roster = cli->cell.roster;
+    BASE_TRY(cli_name_get(cli, base_arena_printf(&cli->arena, TXN_FIRST_SHARDS_NAME, zone->name),
+                          &zone->shards));
     return cli_record_read(cli, &zone->record);
 }
 
@@ -165,6 +169,20 @@ static CH_WAITS struct base_status levels_check(struct cli *cli, const struct zo
     return BASE_STATUS_OK;
 }
 
+/* A zone that version 1.4.0 has created neither has a number of shards nor asks for one. Its
+ * txservers would take the usual number, and look for each database in the wrong shard. */
+static struct base_status shards_check(struct cli *cli, const struct zone *zone,
+                                       const struct zone *first)
+{
+    if (zone->shards.len || !first->shards.len ||
+        base_bytes_eq_str(first->shards, cli_decimal(&cli->arena, TXN_FIRST_SHARDS_USUAL)))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_FAILED_PRECONDITION,
+                            "the databases of %s begin on %.*s shards, but the zone %s is from a "
+                            "release that cannot learn that number; create it again with this one",
+                            first->name, BASE_FMT(first->shards), zone->name);
+}
+
 struct base_status cli_zones_connect(struct cli *cli, int count, char **contexts)
 {
     struct zone zones[CLI_ZONES_MAX];
@@ -176,6 +194,8 @@ struct base_status cli_zones_connect(struct cli *cli, int count, char **contexts
         BASE_TRY(system_check(zones, count, &zones[i]));
     BASE_TRY(first_find(zones, count, &first));
     BASE_TRY(levels_check(cli, zones, count, first));
+    for (int i = 0; i < count; i++)
+        BASE_TRY(shards_check(cli, &zones[i], first));
     for (int i = 0; i < count; i++) {
         BASE_TRY(cli_cell_enter(cli, zones[i].dir));
         for (int k = 0; k < count; k++)

@@ -7,6 +7,8 @@
 #include "chassis/chosen.h"
 #include "chassis/scaling.h"
 #include "master.h"
+#include "scaling/demand.h"
+#include "scaling/switch.h"
 
 enum { REST_MS = 500 }; /* after an offer, in which changes gather */
 
@@ -81,8 +83,14 @@ static char state_of(const struct clu_state *state, const struct clu_task *task)
 {
     if (clu__task_vacant(state, task))
         return CH_TASK_NONE;
+    const struct clu_pin *pin = clu__task_pin(state, task);
+    const struct clu_machine *home = pin ? clu__machine_find(state, pin->machine) : NULL;
+
+    if (home && !home->up && clu__state_level(state) >= CH_TASK_SILENT_LEVEL &&
+        (home->mode == CLU_MACHINE(OPEN) || home->mode == CLU_MACHINE(CORDONED)))
+        return CH_TASK_SILENT;
     if (!task->machine)
-        return clu__task_pin(state, task) ? CH_TASK_CHOSEN : CH_TASK_UNPLACED;
+        return pin ? CH_TASK_CHOSEN : CH_TASK_UNPLACED;
     bool healthy = task->healthy && task->state == CLU_TASK(RUNNING);
 
     if (task->machine->mode == CLU_MACHINE(DRAINING))
@@ -108,9 +116,20 @@ static bool host_add(struct hosts *hosts, const struct clu_machine *machine,
     return true;
 }
 
-/* "": the job cannot choose its tasks. */
-static const char *offer_make(struct clu_state *state, struct base_arena *arena)
+/* The job's most saturated task, or NULL. */
+static const struct clu_task *saturated_find(struct clu_state *state)
 {
+    const struct clu_job *job = clu__job_find(state, CH_CHOSEN_JOB);
+    const struct clu_task *worst = job ? clu__most_saturated(job, true) : NULL;
+
+    return worst && clu__several_hosts(state) ? worst : NULL;
+}
+
+/* "": the job cannot choose its tasks. A host with a txserver is one more whose loss takes a member
+ * from some shards. So further hosts are offered only if the job has been `loaded` for a while. */
+static const char *offer_make(struct clu_state *state, bool loaded, struct base_arena *arena)
+{
+    const struct clu_task *worst = loaded ? saturated_find(state) : NULL;
     const struct clu_job *job = clu__job_find(state, CH_CHOSEN_JOB);
     const struct clu_node *choice = choice_find(state);
     const struct clu_task *any = NULL;
@@ -139,19 +158,21 @@ static const char *offer_make(struct clu_state *state, struct base_arena *arena)
     RB_FOREACH(machine, clu_machines, &state->machines)
     {
         room |= fits[machine->view_index];
-        if (fits[machine->view_index] && host_add(&hosts, machine, arena))
+        if (worst && fits[machine->view_index] &&
+            clu_machine_relieves(machine->load, worst->thread, worst->machine->load, false) &&
+            host_add(&hosts, machine, arena))
             break;
     }
     return base_arena_printf(arena, "%" PRIu64 " %d %zu %s", choice ? choice->version : 0, room,
-                             hosts.count, states);
+                             worst ? hosts.count : 0, states);
 }
 
-static CH_WAITS struct base_status offer_publish(struct clu_master *master)
+static CH_WAITS struct base_status offer_publish(struct clu_master *master, bool loaded)
 {
     struct base_arena arena = { 0 };
     const char *path = base_arena_printf(&arena, CH_OFFER_NAME, master->cell);
     const struct clu_node *node = clu__node_find(master->state, path);
-    struct base_bytes offer = base_bytes_str(offer_make(master->state, &arena));
+    struct base_bytes offer = base_bytes_str(offer_make(master->state, loaded, &arena));
     struct base_status status = BASE_STATUS_OK;
 
     if (!base_bytes_eq(offer, node ? base_buf_bytes(&node->value) : BASE_BYTES_EMPTY))
@@ -165,15 +186,27 @@ void clu__offer_fiber(void *arg)
     CH_FIBER_ENTRY();
     struct clu_master *master = arg;
     uint64_t seen = 0;
+    unsigned looks = 0; /* in a row that have found a saturated task */
+    ch_time look_at = 0;
 
     while (!ch_cancelled()) {
+        bool scales = master->term > 0 && clu__scaling_on(master->state);
+
+        /* A change of the load is no command, so it takes a timed look. */
+        if (!scales || ch_now(master->env) >= look_at) {
+            bool was_loaded = looks >= CLU_LOOKS;
+
+            looks = scales && saturated_find(master->state) ? looks + 1 : 0;
+            seen = was_loaded || looks >= CLU_LOOKS ? 0 : seen;
+            look_at = ch_in(master->env, CLU_USAGE_MS * CH_MS);
+        }
         if (master->term == 0 || master->state->version == seen) {
-            if (ch_cond_wait(&master->changed, CH_NEVER) != CH_OK)
+            if (ch_cond_wait(&master->changed, scales ? look_at : CH_NEVER) == CH_CANCELLED)
                 return;
             continue;
         }
         seen = master->state->version;
-        if (base_status_drop(offer_publish(master)) != BASE_OK)
+        if (base_status_drop(offer_publish(master, looks >= CLU_LOOKS)) != BASE_OK)
             seen = 0;
         (void)ch_sleep_until(master->env, ch_in(master->env, REST_MS * CH_MS));
     }

@@ -185,9 +185,10 @@ static void assignment_recall(struct clu_state *state, const CLU_PB(Assignment) 
     clu__str_set(&pin->disk, ch_bytes_of(assignment->disk));
 }
 
+/* `logged`: the state's version at the end of the sound part of the log. */
 static CH_WAITS struct base_status agent_recall(struct ch_env *env,
                                                 const struct clu_recover_options *options,
-                                                struct clu_remains *remains,
+                                                struct clu_remains *remains, uint64_t logged,
                                                 struct base_arena *arena)
 {
     struct base_buf bytes = { 0 };
@@ -208,6 +209,10 @@ static CH_WAITS struct base_status agent_recall(struct ch_env *env,
         if (!assignment || !assignment->spec)
             continue;
         remains->version_seen = MAX(remains->version_seen, assignment->incarnation);
+        /* The log has this placement, and so knows better whether it has ended. A txserver that was
+         * replaced while its machine was away must not bring back its old logs. */
+        if (!remains->has_gap && assignment->incarnation <= logged)
+            continue;
         assignment_recall(remains->state, assignment, options->survivors[0], remains->has_gap,
                           arena);
         if (clu_str_same(CH_CHOSEN_JOB, assignment->spec->name))
@@ -254,12 +259,14 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     if (survey->snapshot_index)
         BASE_TRY(clu__state_restore(state, survey->state));
     BASE_TRY(entries_replay(remains, survey->entries, survey->entry_count, false));
+    uint64_t logged = state->version;
+
     sessions_end(state); /* their locks would hold up the deletions behind a gap */
     clu__str_set(&state->cell, base_bytes_str(options->cell));
     BASE_TRY(entries_replay(remains, survey->stranded, survey->stranded_count, true));
     if (options->roster)
         roster_recall(state, options, remains->has_gap, &survey->arena);
-    return options->agent_dir ? agent_recall(env, options, remains, &survey->arena)
+    return options->agent_dir ? agent_recall(env, options, remains, logged, &survey->arena)
                               : BASE_STATUS_OK;
 }
 

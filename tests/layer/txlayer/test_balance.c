@@ -1,5 +1,6 @@
 /* test_balance.c: leaders spread a database by its load, and keep databases out of each other's
  * way. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "chassis/naming.h"
@@ -110,10 +111,30 @@ static CH_WAITS void set_scaling(const char *state)
     ch_naming_free(names);
 }
 
-/* Returns whether the database is sharded after twelve more periods of load. */
-static CH_WAITS bool shards_under_load(void)
+static void run_writer(void *unused)
 {
-    load("abcdefghijklmnopqrstuvwxyz", 3 * CH_S);
+    CH_FIBER_ENTRY();
+    static size_t turn;
+    uint64_t at;
+    rest((ch_time)(turn++ % 100) * CH_MS);
+    for (ch_time until = ch_in(env(), 3 * CH_S); ch_now(env()) < until;) {
+        char write[32];
+        turn++;
+        snprintf(write, sizeof(write), "%c%zu=1", (char)('a' + turn * 7 % 26), turn);
+        OK(commit(0, "", 0, write, &at));
+    }
+}
+
+enum { FEW_WRITERS = 30, MANY_WRITERS = 300 };
+
+/* Returns whether the database is sharded after twelve more periods of load. */
+static CH_WAITS bool shards_under_load(size_t writers)
+{
+    struct ch_gather gather;
+    ch_gather_init(&gather, "writers");
+    while (writers--)
+        ch_gather_add(&gather, run_writer, NULL);
+    ch_gather_wait(&gather);
     const char *text = leaders();
     return times(text, text[0]) < 26;
 }
@@ -125,16 +146,19 @@ static void saturated(void *arg)
     world_raise_level(world);
     rest(20 * CH_S);
     struct ch_env *leader = server_envs[leaders()[0] - '0'];
+    for (size_t i = 0; i < 3; i++) /* so that many writers make few commits */
+        ch_sim_disk_delay(world->servers[i].node, 50 * CH_MS, 50 * CH_MS);
     ch_thread_load_simulate(leader, (struct ch_thread_load){ 0.3f, 0.6f, 0.27f });
-    cr_assert_not(shards_under_load());
+    cr_assert_not(shards_under_load(MANY_WRITERS));
     set_scaling(CH_SCALING_ACTIVE);
-    cr_assert_eq(shards_under_load(), automatic);
+    cr_assert_not(shards_under_load(FEW_WRITERS));
+    cr_assert_eq(shards_under_load(MANY_WRITERS), automatic);
     set_scaling("a machine is down");
     ch_thread_load_simulate(leader, (struct ch_thread_load){ 0 });
     rest(12 * CH_S);
     cr_assert_eq(probes("two quiet shards merge"), 0);
     set_scaling(CH_SCALING_ACTIVE);
-    cr_assert_not(shards_under_load());
+    cr_assert_not(shards_under_load(1));
 }
 
 Test(balance, saturation_moves_groups_only_while_scaling_is_active)

@@ -92,6 +92,76 @@ Test(followers, read_only_while_the_leader_is_busy_and_never_apply)
     run_noted(come_and_go, 1, NULL);
 }
 
+/* A client, and how many of its reads each member has served. */
+struct flow {
+    struct txn_client *client;
+    unsigned served[3];
+};
+
+static uint64_t hits_at(size_t server)
+{
+    return count_at(server, "strata_txlayer_memory_hits_total");
+}
+
+/* The clients read in turn, and each thread's load follows its reads. */
+static CH_WAITS void read_in_turn(struct flow *flows, size_t count, int seconds)
+{
+    for (size_t i = 0; i < count; i++)
+        flows[i] = (struct flow){ flows[i].client };
+    while (seconds--) {
+        float reads[3] = { 0 }, all = 0;
+        for (ch_time end = ch_in(env(), CH_S); ch_now(env()) < end; all++) {
+            struct flow *flow = &flows[(size_t)all % count];
+            uint64_t before[3] = { hits_at(0), hits_at(1), hits_at(2) };
+            cr_assert_str_eq(get_from(flow->client, "k", 0), "1");
+            for (size_t i = 0; i < 3; i++) {
+                flow->served[i] += hits_at(i) > before[i];
+                reads[i] += hits_at(i) > before[i];
+            }
+        }
+        for (size_t i = 0; i < 3; i++)
+            set_load(i, MIN(1, 2 * reads[i] / all));
+    }
+}
+
+static float share_at(const struct flow *flow, size_t server)
+{
+    return (float)flow->served[server] /
+           (float)(flow->served[0] + flow->served[1] + flow->served[2]);
+}
+
+static void staying(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct ch_naming *naming = world_naming(world, 0);
+    struct flow flows[3];
+    uint64_t at;
+    settle();
+    OK(put("k", "1", &at));
+    for (size_t i = 0; i < 3; i++)
+        flows[i].client = world_client(world, naming, 0);
+    read_in_turn(flows, 3, 20);
+    read_in_turn(flows, 3, 12); /* that is longer than a client remembers the followers */
+    for (size_t i = 0; i < 3; i++) {
+        float most =
+            MAX(MAX(share_at(&flows[0], i), share_at(&flows[1], i)), share_at(&flows[2], i));
+        cr_assert_gt(most, 0.85f, "server %zu has at most %.2f of a client's reads", i, most);
+        cr_assert_geq(flows[i].served[leader], 10U, "a client does not hear the leader");
+    }
+    read_in_turn(flows, 1, 6);
+    read_in_turn(flows, 1, 4);
+    for (size_t i = 0; i < 3; i++)
+        cr_assert_float_eq(share_at(&flows[0], i), 0.33, 0.1, "server %zu", i);
+    for (size_t i = 0; i < 3; i++)
+        txn_client_free(flows[i].client);
+    ch_naming_free(naming);
+}
+
+Test(followers, each_of_three_clients_stays_with_one_reader_and_a_lone_one_uses_all)
+{
+    run_noted(staying, 1, NULL);
+}
+
 static void turned_off(void *arg)
 {
     CH_FIBER_ENTRY();

@@ -22,7 +22,7 @@ struct world_server {
 
 struct world_zone {
     const char *name;           /* "local" when it is the only one */
-    char host[24], address[32]; /* of its names */
+    char host[24], address[96]; /* of its names; a test may make the address a list */
     struct ch_sim_node *node;
     struct names_double *names;
     struct tablet_double *tablet;

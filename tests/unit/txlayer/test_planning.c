@@ -37,6 +37,12 @@ Test(planning, the_next_step)
         { "4 6 4", "", "0 0 3 urrr", OFF, "++++ 6 4 3 1 2" },
         { "4 6 4", "", "0 1 4 urrr", OFF, "" },
         { "4 0 0", "", "0 0 3 rgrr", OFF, "++++ 0 0 0 3 2" },
+        { "0 0 0", "", "0 1 0 rrr", ACTIVE, "" }, /* no txserver is saturated */
+        { "4 0 0", "", "0 0 0 rsrr", PAUSED, "++++ 0 0 0 3 2" },
+        { "0 0 0", "", "0 1 0 rsr", OFF, "++++ 0 0 0 1 2" }, /* first the successor starts */
+        { "0 0 0", "++++ 0 0 0 1 2", "1 1 0 rsrr", PAUSED, "++++ 0 0 0 3 2" },
+        { "0 0 0", "++++ 0 0 0 3 2", "1 1 0 rsrr", PAUSED, "+-++ 0 0 0 3 2" },
+        { "0 0 0", "", "0 0 0 rsr", ACTIVE, "" },                /* there is no spare machine */
         { "12 0 0 0 0", "", "0 1 13 rrrrrrrrrrrr", ACTIVE, "" }, /* four shards have 12 members */
     };
     struct base_arena arena = { 0 };

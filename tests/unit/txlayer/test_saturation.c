@@ -15,6 +15,7 @@ struct scene {
     size_t groups;                /* further ones in each commit, with ten rows each */
     unsigned spare_servers;
     bool one_host;
+    bool shallow; /* few commits are in flight */
 };
 
 static struct base_bytes group_at(size_t index)
@@ -45,6 +46,8 @@ static void survey(const struct scene *scene)
         one->busy = load.busy;
         one->starved = load.starved;
         one->writing = load.writing;
+        one->scanning = load.scanning;
+        one->depth = scene->shallow ? 30 : 300;
         one->movable = (float)work.movable / (float)work.all;
         one->groups = BASE_NEW_ARRAY(&arena, ProtobufCBinaryData, sample.count);
         for (; one->n_groups < sample.count; one->n_groups++)
@@ -85,7 +88,11 @@ Test(saturation, groups_move_only_where_that_helps)
         { "equally full machines", starved, full },
         { "a txserver without a shard", starved, full, .wants_after = 30, .spare_servers = 1 },
         { "an overloaded laptop", starved, .spare_servers = 1, .one_host = true },
-        { "too little to divide", { 0.12f, 0.8f, 0.1f }, .spare_servers = 1 },
+        { "few commits in flight", busy, .spare_servers = 1, .shallow = true },
+        { "a small quota", { 0.12f, 0.8f, 0.1f }, .spare_servers = 1, .shallow = true },
+        { "writes beside a few queries", { 0.9f, 0, 0.8f, 0.05f }, .moves_after = 6 },
+        { "writes beside many queries", { 0.9f, 0, 0.7f, 0.15f }, .spare_servers = 1 },
+        { "queries that wait for a core", { 0.3f, 0.6f, 0.24f, 0.05f }, .spare_servers = 1 },
         { "few writes on a full machine", { 0.01f, 0.8f, 0.01f } },
     };
     for (size_t i = 0; i < sizeof(scenes) / sizeof(scenes[0]); i++)
@@ -102,4 +109,26 @@ Test(saturation, the_relief_itself_undoes_no_move)
          &(struct scene){ "one of two equals waits", { 0.25f, 0.7f, 0.21f }, { 0.25f, 0, 0.21f } });
     map = play(map, &(struct scene){ "quiet", little, little, .moves_after = 30 });
     cr_assert(map->n_ranges == 1 && map->saturated_at == 0);
+}
+
+Test(saturation, queries_undo_a_move_for_good)
+{
+    const struct ch_thread_load writes = { 0.9f, 0, 0.8f }, half = { 0.5f, 0, 0.45f };
+    txn__map *map =
+        play(txn__map_first(&arena, 0, "z"), &(struct scene){ "writes", writes, .moves_after = 6 });
+    play(map, &(struct scene){ "some queries", { 0.69f, 0, 0.45f, 0.2f }, half });
+    const struct scene many = { "many queries", { 0.95f, 0, 0.45f, 0.4f }, half, .moves_after = 6 };
+    map = play(map, &many);
+    cr_assert_eq(map->n_ranges, 1);
+    /* One thread now has the work of both, and so serves the same load more slowly. */
+    play(map, &(struct scene){ "the same load", { 1, 0, 0.62f, 0.27f }, .spare_servers = 1 });
+}
+
+Test(saturation, queries_do_not_undo_an_administrators_move)
+{
+    const struct ch_thread_load writes = { 0.9f, 0, 0.8f }, half = { 0.5f, 0, 0.45f };
+    txn__map *map =
+        play(txn__map_first(&arena, 0, "z"), &(struct scene){ "writes", writes, .moves_after = 6 });
+    map->saturated_at = 0;
+    play(map, &(struct scene){ "many queries", { 0.95f, 0, 0.45f, 0.4f }, half });
 }

@@ -1,4 +1,5 @@
 /* test_shares.c: the shares of followers (memory/shares.h), in a model whose loads follow them. */
+#include <math.h>
 #include <sys/param.h>
 
 #include "memory/shares.h"
@@ -97,4 +98,36 @@ Test(shares, outlast_a_short_silence_and_rest_after_a_long_one)
     model.lagging = false;
     run(&model, 10);
     cr_assert(model.on);
+}
+
+static void expect_part(struct txn__shares *shares, uint64_t flow, float reads, float from,
+                        float to)
+{
+    struct txn__flow_part part = txn__shares_part(shares, flow, reads);
+    cr_assert_float_eq(part.from, from, 0.001, "flow %d", (int)flow);
+    cr_assert_float_eq(part.to, to, 0.001, "flow %d", (int)flow);
+}
+
+Test(shares, each_flow_gets_a_part_as_long_as_its_share_of_the_reads)
+{
+    struct txn__shares shares = { 0 };
+    expect_part(&shares, 7, 1000, 0, 1);
+    expect_part(&shares, 3, 3000, 0.25f, 1);
+    expect_part(&shares, 7, 1000, 0, 0.25f);
+    expect_part(&shares, 5, NAN, 0, 1);
+    expect_part(&shares, 5, INFINITY, 0, 1);
+    for (int step = 0; step < 3; step++) { /* flow 7 has ended */
+        expect_part(&shares, 3, 3000, 0.25f, 1);
+        txn__shares_step(&shares, (struct txn__reader_load){ 1, 4000 }, 0);
+    }
+    expect_part(&shares, 3, 3000, 0, 1);
+}
+
+Test(shares, a_flow_without_a_place_uses_all_readers)
+{
+    struct txn__shares shares = { 0 };
+    for (uint64_t flow = 1; flow <= TXN__FLOWS_MAX; flow++)
+        expect_part(&shares, flow, 100, 1 - 1 / (float)flow, 1);
+    expect_part(&shares, 1000, 100, 0, 1);
+    expect_part(&shares, 1, 100, 0, 1.0f / TXN__FLOWS_MAX);
 }

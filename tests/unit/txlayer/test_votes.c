@@ -100,3 +100,17 @@ Test(votes, a_learner_that_leaves_replaces_no_voter)
     cr_assert_eq(txn__votes_going(group.seats, group.count, false), 3);
     cr_assert_eq(txn__votes_going(group.seats, 3, false), SIZE_MAX);
 }
+
+Test(votes, a_silent_voter_leaves_as_its_successor_gets_the_vote)
+{
+    struct group group = group_of("BAAAa");
+    for (size_t i = 0; i < group.count; i++)
+        group.seats[i].ready = true;
+    group.seats[0].leaves = group.seats[2].leaves = true;
+    cr_assert_eq(txn__votes_succeeded(group.seats, group.count, 4), SIZE_MAX, "all answer");
+    group.seats[0].ready = group.seats[1].ready = false;
+    cr_assert_eq(txn__votes_succeeded(group.seats, group.count, 4), SIZE_MAX,
+                 "one is of another zone, and one keeps its place");
+    group.seats[2].ready = false;
+    cr_assert_eq(txn__votes_succeeded(group.seats, group.count, 4), 2);
+}

@@ -18,6 +18,15 @@ enum {
     TXN_PLAN_SHARDS_MAX = 1024,
 };
 
+/* A database begins on one of the *first shards*, by a hash of its name. So their number must be
+ * equal on all txservers of all zones, and must never change. The command that creates a zone
+ * writes it to this name, once. With TXN_FIRST_SHARDS_ASK, the txservers ask those of the other
+ * zones, and write the answer there. Without the name their flag counts, or else
+ * TXN_FIRST_SHARDS_USUAL. */
+#define TXN_FIRST_SHARDS_NAME "/%s/settings/first-shards"
+#define TXN_FIRST_SHARDS_ASK "as the other zones"
+enum { TXN_FIRST_SHARDS_USUAL = 4 };
+
 struct txn_plan {
     /* The tasks below this index share the members. 0: each task is a member of every shard. */
     unsigned servers;

@@ -90,6 +90,9 @@ struct ch_naming *txn__naming_of(const struct txn__leaders *leaders, const char 
 /* Takes what the route's server has said in an answer. */
 void txn__followers_learn(struct txn_client *client, struct txn__route *route,
                           const Strata__Txlayer__V1__Readers *readers);
+/* Counts a short read. Not NULL: that read is to bring this report to the route's own server. */
+Strata__Txlayer__V1__Flow *txn__followers_report(struct txn__followers *followers, ch_time now,
+                                                 struct base_arena *arena);
 /* The follower that gets the next read, or NULL. Borrowed until the next wait. */
 struct txn__route *txn__follower_choose(struct txn__followers *followers, bool is_long,
                                         ch_time now);

@@ -28,8 +28,10 @@ static CH_WAITS struct base_status send_scans(void *self, struct ch_combined_mes
     if (message->count == 1) {
         message->results = BASE_NEW(message->arena, ProtobufCMessage *);
         message->result_count = 1;
-        return ch_client_call(route->leader, TXN__METHOD(SCAN), message->ops[0], &message->options,
-                              message->arena, (void **)message->results);
+        BASE_TRY(ch_client_call(route->leader, TXN__METHOD(SCAN), message->ops[0],
+                                &message->options, message->arena, (void **)message->results));
+        message->crowded = ((Strata__Txlayer__V1__ScanReply *)message->results[0])->crowded;
+        return BASE_STATUS_OK;
     }
     request.scans = (Strata__Txlayer__V1__ScanRequest **)message->ops;
     request.n_scans = message->count;

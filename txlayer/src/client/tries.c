@@ -145,6 +145,21 @@ static CH_WAITS void *try_follower(struct txn__tries *tries, struct txn__route *
     return outcome && outcome->code == BASE_OK ? call.result : NULL;
 }
 
+/* The follower for a read's first try. NULL: the read goes to the route's own server. */
+static struct txn__route *follower_for(const struct txn__tries *tries, enum txn__kind kind,
+                                       const struct ch_combined *call)
+{
+    struct txn__followers *followers = tries->route->followers;
+    ch_time now = ch_now(tries->client->env);
+    Strata__Txlayer__V1__Flow *flow =
+        tries->is_long ? NULL : txn__followers_report(followers, now, call->arena);
+    if (kind == TXN__GETS)
+        ((Strata__Txlayer__V1__GetOp *)call->op)->flow = flow;
+    else
+        ((Strata__Txlayer__V1__ScanRequest *)call->op)->flow = flow;
+    return flow ? NULL : txn__follower_choose(followers, tries->is_long, now);
+}
+
 /* Without a method, the operation shares a message of that kind. */
 static CH_WAITS void *deliver(struct txn__tries *tries, const struct ch_method *method,
                               enum txn__kind kind, struct ch_combined call)
@@ -160,10 +175,7 @@ static CH_WAITS void *deliver(struct txn__tries *tries, const struct ch_method *
             txn__tries_pause(tries);
             continue;
         }
-        struct txn__route *follower =
-            may_follow ? txn__follower_choose(tries->route->followers, tries->is_long,
-                                              ch_now(tries->client->env))
-                       : NULL;
+        struct txn__route *follower = may_follow ? follower_for(tries, kind, &call) : NULL;
         may_follow = false;
         if (follower) {
             call.result = try_follower(tries, follower, kind, call);

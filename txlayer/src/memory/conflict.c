@@ -41,6 +41,11 @@ void txn__conflict_free(struct txn__conflict *conflict)
     free(conflict);
 }
 
+void txn__conflict_limit(struct txn__conflict *conflict, size_t bytes_max)
+{
+    conflict->bytes_max = bytes_max;
+}
+
 static void count_write(struct txn__conflict *conflict, size_t bytes)
 {
     conflict->unmarked_bytes += bytes;

@@ -16,6 +16,8 @@ struct txn__conflict;
 
 struct txn__conflict *txn__conflict_new(size_t bytes_max, uint64_t floor);
 void txn__conflict_free(struct txn__conflict *conflict);
+/* Changes the byte limit. It takes effect at the next write. */
+void txn__conflict_limit(struct txn__conflict *conflict, size_t bytes_max);
 
 /* Notes that `key` was written at `timestamp`. Copies the key. */
 void txn__conflict_add(struct txn__conflict *conflict, struct base_bytes key, uint64_t timestamp);

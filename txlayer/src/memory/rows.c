@@ -432,6 +432,12 @@ static void evict(struct txn__rows *rows)
     evict_pool(rows, POOL_MAIN, rows->bytes_max - MIN(pool_bytes(rows, POOL_BARE), bare_max));
 }
 
+void txn__rows_limit(struct txn__rows *rows, size_t bytes_max)
+{
+    rows->bytes_max = bytes_max;
+    evict(rows);
+}
+
 void txn__rows_applied_all(struct txn__rows *rows)
 {
     rows->group++;

@@ -32,6 +32,8 @@ struct txn__seen {
  * that no choice of keys makes finding them slow. */
 struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed);
 void txn__rows_free(struct txn__rows *rows);
+/* Changes the byte limit, and evicts down to it. */
+void txn__rows_limit(struct txn__rows *rows, size_t bytes_max);
 
 /* Prepares for a call with this key. Do it for several keys, so that their cache misses overlap. */
 void txn__rows_prefetch(const struct txn__rows *rows, struct base_bytes key);

@@ -13,7 +13,8 @@ static const float ALONE_LOAD = 0.45f; /* of all readers together, which one can
 static const float GAIN = 0.15f;
 /* Clients learn the shares from the leader's answers, so it keeps some reads. */
 static const float SHARED_MAX = 0.95f;
-enum { QUIET_STEPS = 5, MISSES_MAX = 3, REST_STEPS = 30 };
+static const float FLOW_READS_MAX = 1e9f; /* no client is so fast, so its report is wrong */
+enum { QUIET_STEPS = 5, MISSES_MAX = 3, REST_STEPS = 30, FLOW_STEPS = 3 };
 
 bool txn__shares_are_worthwhile(float reads, float log_bytes)
 {
@@ -76,5 +77,26 @@ bool txn__shares_step(struct txn__shares *shares, struct txn__reader_load own, f
     float sum = shared(shares);
     for (size_t i = 0; sum > SHARED_MAX && i < shares->count; i++)
         shares->followers[i].share *= SHARED_MAX / sum;
+    for (struct txn__flow *flow = shares->flows; flow < shares->flows + TXN__FLOWS_MAX; flow++)
+        if (++flow->age >= FLOW_STEPS)
+            *flow = (struct txn__flow){ 0 };
     return any;
+}
+
+/* A flow keeps its place, so that it keeps its member. */
+struct txn__flow_part txn__shares_part(struct txn__shares *shares, uint64_t flow, float reads)
+{
+    struct txn__flow *end = shares->flows + TXN__FLOWS_MAX, *own = NULL;
+    float before = 0, all = 0;
+    for (struct txn__flow *at = shares->flows; at < end; at++)
+        if (at->reads > 0 ? at->id == flow : !own)
+            own = at;
+    if (!own || !(reads > 0 && reads < FLOW_READS_MAX))
+        return (struct txn__flow_part){ .from = 0, .to = 1 };
+    *own = (struct txn__flow){ .id = flow, .reads = reads };
+    for (const struct txn__flow *at = shares->flows; at < end; at++) {
+        before += at < own ? at->reads : 0;
+        all += at->reads;
+    }
+    return (struct txn__flow_part){ .from = before / all, .to = (before + reads) / all };
 }

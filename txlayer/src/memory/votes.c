@@ -68,6 +68,15 @@ size_t txn__votes_next(const struct txn__seat *seats, size_t count)
     return next;
 }
 
+size_t txn__votes_succeeded(const struct txn__seat *seats, size_t count, size_t next)
+{
+    for (size_t i = 0; i < count; i++)
+        if (seats[i].votes && seats[i].leaves && !seats[i].ready &&
+            strcmp(seats[i].zone, seats[next].zone) == 0)
+            return i;
+    return SIZE_MAX;
+}
+
 size_t txn__votes_heavy(const struct txn__seat *seats, size_t count)
 {
     size_t all = 0;

@@ -20,6 +20,10 @@ struct txn__seat {
 };
 /* The member that should get a vote next, by its place in `seats`. SIZE_MAX: none. */
 size_t txn__votes_next(const struct txn__seat *seats, size_t count);
+/* The voter that should leave in the step that gives `next` its vote, because it is silent and has
+ * no place any more. With both, the group would need one more answer for a majority, and so would
+ * not survive the successor's death. SIZE_MAX: there is none. */
+size_t txn__votes_succeeded(const struct txn__seat *seats, size_t count, size_t next);
 /* A member of a zone whose loss would stop two others or more. SIZE_MAX: there is no such zone. */
 size_t txn__votes_heavy(const struct txn__seat *seats, size_t count);
 /* The member that should be removed now, because a successor is ready. In a `full` group one goes

@@ -111,14 +111,23 @@ static bool has_majority(const struct txn_recovery *recovery, const told_t *told
     return 2 * there > voters && (!old_voters || 2 * old_there > old_voters);
 }
 
-/* Raft's order of logs. Of equal ones a sound log is preferred, and then a server that is a
- * member. */
+/* 0: the server has no member. 1: its log says that the group has removed it. 2: any other. */
+static int standing(const told_t *told)
+{
+    bool named = !told->n_members;
+    for (size_t i = 0; i < told->n_members; i++)
+        named |= told->members[i]->id == told->member;
+    return !told->member ? 0 : 1 + named;
+}
+
+/* Raft's order of logs. A removed member's log ends at its removal or before, so no log that knows
+ * of the removal is older. Of equal ones a sound log is preferred, and then a member's. */
 static bool is_newer(const told_t *a, const told_t *b)
 {
     return a->last_term != b->last_term                  ? a->last_term > b->last_term
            : a->last != b->last                          ? a->last > b->last
            : a->last && !a->damage.len != !b->damage.len ? !a->damage.len
-                                                         : a->member && !b->member;
+                                                         : standing(a) > standing(b);
 }
 
 /* The server with the newest log. `running`: of those whose member has its log and is not old. */

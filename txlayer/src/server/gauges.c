@@ -1,7 +1,7 @@
 /* gauges.c: how full a shard's queues and its cache are. A member that does not serve shows 0. */
 #include <stdio.h>
 
-#include "lead.h"
+#include "server.h"
 
 void txn__shard_gauges(struct ch_env *env, void *self)
 {
@@ -23,5 +23,5 @@ void txn__shard_gauges(struct ch_env *env, void *self)
     ch_gauge(env, "strata_txlayer_cache_bytes", labels, "Memory that the row cache uses")->value =
         lead ? (int64_t)txn__rows_bytes(lead->rows) : 0;
     ch_gauge(env, "strata_txlayer_cache_limit_bytes", labels, "Capacity of the row cache")->value =
-        (int64_t)shard->config->cache_bytes;
+        (int64_t)shard->server->budgets.cache;
 }

@@ -46,10 +46,12 @@ static CH_WAITS struct base_status read_timestamp(void *self, struct ch_call *ca
 
 /* As txn__answer. `first`: of its message. */
 static txn__outcome *answer_read(struct txn__lead *lead, ProtobufCBinaryData database,
-                                 const txn__target *to, bool first, struct base_arena *arena,
+                                 const txn__target *to, bool first,
+                                 const Strata__Txlayer__V1__Flow *flow, struct base_arena *arena,
                                  struct base_status status)
 {
-    Strata__Txlayer__V1__Readers *readers = first ? txn__sharing_tell(lead, arena) : NULL;
+    Strata__Txlayer__V1__Readers *readers =
+        first || flow ? txn__sharing_tell(lead, flow, arena) : NULL;
     txn__outcome *outcome = txn__answer(lead, database, to, arena, status);
     outcome->readers = readers;
     return outcome;
@@ -78,18 +80,23 @@ static void run_scan(void *arg)
     if (!lead)
         return;
     ch_time deadline = txn__deadline_of(one->server, one->call);
+    txn__lane_count_scan(lead, request);
     struct base_status status = txn__read_scan(lead, request, deadline, arena, answer);
     txn__sharing_count(lead, answer->count);
     if (!base_failed(status) && request->count_only)
         status = txn__read_count(lead, request, deadline, arena, answer);
-    answer->outcome = answer_read(lead, request->database, request->to, one->first, arena, status);
+    answer->outcome =
+        answer_read(lead, request->database, request->to, one->first, request->flow, arena, status);
 }
 
 static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const void *message,
                                         void **reply)
 {
-    run_scan(
-        &(struct scan_call){ self, call, message, (Strata__Txlayer__V1__ScanReply **)reply, true });
+    struct txn__server *server = self;
+    Strata__Txlayer__V1__ScanReply *answer;
+    run_scan(&(struct scan_call){ server, call, message, &answer, true });
+    answer->crowded = ch_thread_is_crowded(server->env);
+    *reply = answer;
     return BASE_STATUS_OK;
 }
 
@@ -142,8 +149,8 @@ static CH_WAITS void run_gets(struct get_call *all, ch_time deadline, struct bas
             if (base_failed(get->status))
                 get->result->n_values = 0;
             txn__sharing_count(lead, get->read);
-            get->result->outcome =
-                answer_read(lead, get->op->database, get->op->to, get == group, arena, get->status);
+            get->result->outcome = answer_read(lead, get->op->database, get->op->to, get == group,
+                                               get->op->flow, arena, get->status);
         }
     }
 }
@@ -209,8 +216,8 @@ static CH_WAITS struct base_status begin_commit(struct txn__lead *lead, struct t
 }
 
 /* `traced`: the entry that the call's trace got last. Most commits of a message share one. */
-static CH_WAITS void finish_commit(struct txn__lead *lead, struct txn__op *op, ch_time deadline,
-                                   uint64_t *traced, struct base_arena *arena,
+static CH_WAITS void finish_commit(struct txn__lead *lead, struct txn__op *op, ch_time arrived,
+                                   ch_time deadline, uint64_t *traced, struct base_arena *arena,
                                    Strata__Txlayer__V1__CommitResult *result)
 {
     struct base_status status = op->status;
@@ -220,6 +227,8 @@ static CH_WAITS void finish_commit(struct txn__lead *lead, struct txn__op *op, c
             con_log_trace(lead->shard->log, op->index, op->launched);
             *traced = op->index;
         }
+        if (op->index && !lead->closed)
+            txn__lane_count_wait(lead, &op->txn, ch_now(lead->env) - arrived);
         status = op->status;
         result->timestamp = op->timestamp;
         result->repeated = op->repeated;
@@ -259,6 +268,7 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
         leads[i] = txn__lead_of(server, request->ops[i]->database, request->ops[i]->to, arena,
                                 &answer->results[i]->outcome);
     }
+    ch_time arrived = ch_now(server->env);
     ch_thread_load_writes();
     txn__guesses_check(leads, ops, count, deadline, arena);
     for (size_t i = 0; i < count; i++)
@@ -268,7 +278,7 @@ static CH_WAITS struct base_status commit(void *self, struct ch_call *call, cons
     uint64_t traced = 0;
     for (size_t i = 0; i < count; i++)
         if (leads[i])
-            finish_commit(leads[i], &ops[i], deadline, &traced, arena, answer->results[i]);
+            finish_commit(leads[i], &ops[i], arrived, deadline, &traced, arena, answer->results[i]);
     txn__audit_commits(server->env, call, request, ops, answer);
     return BASE_STATUS_OK;
 }
@@ -347,7 +357,7 @@ static CH_WAITS struct base_status list_databases(void *self, struct ch_call *ca
     struct base_arena *arena = ch_call_arena(call);
     Strata__Txlayer__V1__ListDatabasesReply *answer = *reply =
         TXN__MESSAGE(arena, ListDatabasesReply, list_databases_reply);
-    if (!request->owned && request->shard >= server->config->shards) { /* the list ends here */
+    if (!request->owned && request->shard >= server->first_shards) { /* the list ends here */
         answer->outcome = txn__outcome_of(
             arena, base_status_make(BASE_OUT_OF_RANGE, "no database begins on an added shard"));
         return BASE_STATUS_OK;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "server.h"
@@ -111,6 +112,26 @@ void txn__lane_applied(struct txn__lead *lead, const struct txn__logged *txn)
     struct txn__lane *lane = txn__lane_of(lead, txn->database);
     lane->unapplied_bytes -= txn->bytes;
     lane->unapplied_bulk_rows -= txn__bulk_rows(lead, txn);
+}
+
+void txn__lane_count_wait(struct txn__lead *lead, const struct txn__logged *txn, ch_time waited)
+{
+    struct txn__lane *lane = find(lead, txn->database);
+    if (lane)
+        lane->load.depth += txn__commits_worth(txn) * (double)waited / (double)CH_S;
+}
+
+/* A scan within one entity group asks only its owner. A long one asks all owners once, and then
+ * reads only the table (S9). */
+void txn__lane_count_scan(struct txn__lead *lead, const Strata__Txlayer__V1__ScanRequest *scan)
+{
+    if (scan->own || scan->bulk || scan->count_only)
+        return;
+    struct txn__lane *lane = find(lead, ch_bytes_of(scan->database));
+    ch_thread_load_scans();
+    lead->shard->server->scans++;
+    if (lane) /* without one, the database has had no commit lately, and will not be sharded */
+        lane->load.scans++;
 }
 
 /* ---- bulk commits ---- */

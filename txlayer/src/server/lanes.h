@@ -33,12 +33,17 @@ struct txn__claim {
     ch_time overdue; /* when PREPARED */
 };
 
-/* The commits of a period. */
+/* The commits and scans of a period. */
 struct txn__load {
     uint64_t commits;
     struct txn__work work;
     float writing; /* the share of the thread's time that they took; set at the end */
     bool notable;  /* by txn__balance_notable; set at the end */
+    /* The seconds that the commits spent in this server, each weighted by txn__commits_worth. At
+     * the end it is divided by the period, which gives the commits that were here on average. */
+    double depth;
+    uint64_t scans; /* short ones, beyond one entity group */
+    float scanning; /* the share of the thread's time that they took; set at the end */
     struct txn__sample groups;
     bool mixed; /* the map has changed in it */
 };
@@ -70,6 +75,7 @@ struct txn__lane {
     uint64_t applied_from, applied_to; /* scans at these timestamps need only the table (S9) */
     struct ch_combiner rounds;         /* set up by the first question */
     ch_time alone_until;               /* no round begins before */
+    ch_time crowded_until;             /* rounds are slow because an owner is short of CPU time */
     char name[];
 };
 
@@ -88,6 +94,10 @@ struct base_status txn__moved(const struct txn__lead *lead) BASE_MUST_CHECK;
 /* Counts a decided transaction that the data table lacks. */
 void txn__lane_count(struct txn__lead *lead, const struct txn__logged *txn);
 void txn__lane_applied(struct txn__lead *lead, const struct txn__logged *txn);
+/* Counts a commit that has just been decided after `waited` in this server. */
+void txn__lane_count_wait(struct txn__lead *lead, const struct txn__logged *txn, ch_time waited);
+/* Counts the running fiber's scan, if sharding would make it dearer. */
+void txn__lane_count_scan(struct txn__lead *lead, const Strata__Txlayer__V1__ScanRequest *scan);
 /* The rows of a bulk commit, or 0 for any other. */
 size_t txn__bulk_rows(const struct txn__lead *lead, const struct txn__logged *txn);
 /* Delays a bulk commit while the data table is behind. RESOURCE_EXHAUSTED: it is far behind. */
@@ -152,6 +162,9 @@ bool txn__settled_in_table(const struct txn__reading *reading);
  * False: the caller must ask alone. */
 bool txn__round_ask(struct txn__lane *lane, struct txn__question *questions, size_t count,
                     ch_time deadline, struct base_arena *arena) CH_WAITS;
+/* All owners, this one too, have answered a question, in a round or alone. */
+void txn__round_note_load(struct txn__lane *lane, const struct txn__question *answered,
+                          size_t count);
 struct base_status txn__round_answer(
     struct txn__lead *lead, const Strata__Txlayer__V1__RecentManyRequest *request, ch_time deadline,
     struct base_arena *arena, Strata__Txlayer__V1__RecentManyReply *reply) CH_WAITS BASE_MUST_CHECK;

@@ -11,6 +11,7 @@
 #include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "chassis/trouble.h"
+#include "server.h"
 
 enum { AHEAD_S_MAX = 120 };
 
@@ -71,9 +72,9 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     uint64_t seed = ch_random(lead->env);
     lead->follower = !shard->term && !txn__shard_serves(shard);
     lead->conflict =
-        txn__conflict_new(shard->config->conflict_bytes,
+        txn__conflict_new(shard->server->budgets.conflict,
                           lead->follower ? shard->written_timestamp : shard->forgotten_timestamp);
-    lead->rows = txn__rows_new(shard->config->cache_bytes, shard->written_timestamp, seed);
+    lead->rows = txn__rows_new(shard->server->budgets.cache, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(
         ch_sim_threshold(lead->env, "txlayer bytes of gaps", 4096, TXN__GAP_BYTES_MAX));
     lead->bulk = txn__bulk_limits(lead->env);

@@ -420,7 +420,9 @@ struct base_status txn__sharing_invited(
 /* Counts a client's get or scan. */
 void txn__sharing_count(struct txn__lead *lead, size_t rows);
 /* What the first answer of a message says about followers, or NULL. */
-Strata__Txlayer__V1__Readers *txn__sharing_tell(struct txn__lead *lead, struct base_arena *arena);
+Strata__Txlayer__V1__Readers *txn__sharing_tell(struct txn__lead *lead,
+                                                const Strata__Txlayer__V1__Flow *flow,
+                                                struct base_arena *arena);
 /* Whether reads at other members may wait for this leader's log. */
 static inline bool txn__others_read(const struct txn__lead *lead)
 {

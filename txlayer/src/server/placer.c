@@ -84,7 +84,7 @@ static CH_WAITS struct base_status member_open(struct txn__shard *shard)
     struct txn__server *server = shard->server;
     const struct txn__plans *plans = &server->plans;
     bool found =
-        server->tasks.found && !plans->own.plan.servers && shard->index < server->config->shards;
+        server->tasks.found && !plans->own.plan.servers && shard->index < server->first_shards;
     struct con_log_options options = {
         .node = server->node,
         .journal = server->journal,
@@ -172,7 +172,7 @@ static CH_WAITS struct base_status claim(struct txn__shard *shard, uint64_t memb
 {
     const struct txn__plans *plans = &shard->server->plans;
     if (shard->index < plans->own.plan.first_added || shard->index >= plans->own.plan.shards ||
-        shard->index < shard->config->shards || shard->config->witness)
+        shard->index < shard->server->first_shards || shard->config->witness)
         return BASE_STATUS_OK;
     const char *path = base_arena_printf(arena, "/%s/groups/%s", shard->zone, shard->name);
     struct base_bytes id = base_bytes_str(base_arena_printf(arena, "%016" PRIx64, member));
@@ -240,7 +240,7 @@ static CH_WAITS struct look tend_all(struct txn__server *server)
     struct look look = { 0 };
     bool failed = false;
     shards_grow(server, server->plans.shards);
-    if (!txn__plans_exist(&server->plans) && server->shard_count == server->config->shards)
+    if (!txn__plans_exist(&server->plans) && server->shard_count == server->first_shards)
         return look; /* all members were opened at the start, and find each other */
     for (uint32_t i = 0; i < server->shard_count && !ch_cancelled(); i++) {
         struct base_status status = tend(server->shards[i], &look);
@@ -276,6 +276,7 @@ static void run_placer(void *arg)
             ask_at = ch_in(env, IDLE_MS * CH_MS);
             txn__plans_ask_all(&server->plans);
             load_note(server);
+            txn__budgets_share(server);
         }
         ch_mutex_lock_always(&server->placing);
         for (uint32_t i = 0; i < server->shard_count; i++)
@@ -353,7 +354,8 @@ static Strata__Txlayer__V1__ListShardsReply *shards_tell(const struct txn__serve
         base_bytes_dup(arena, base_bytes(server->plans.own.tasks, server->plans.own.plan.servers)));
     answer->shards = shards_named(server);
     answer->servers = server->plans.own.plan.servers;
-    answer->settled = txn__has_joined_all(server);
+    answer->settled = answer->joined = txn__has_joined_all(server);
+    answer->first_shards = server->first_shards;
     answer->kept = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__KeptShard *, server->shard_count);
     for (uint32_t i = 0; i < server->shard_count; i++) {
         struct con_log_view view;
@@ -409,7 +411,7 @@ static CH_WAITS struct base_status open_kept(struct txn__server *server)
 struct base_status txn__placer_start(struct txn__server *server)
 {
     const struct ch_service *service = &strata__txlayer__v1__placement__service;
-    shards_grow(server, (uint32_t)server->config->shards);
+    shards_grow(server, server->first_shards);
     shards_grow(server, server->plans.shards);
     BASE_TRY(open_kept(server));
     for (uint32_t i = 0; i < server->shard_count; i++)

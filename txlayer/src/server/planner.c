@@ -2,13 +2,14 @@
  * txservers, and any one that hears a leader ask for a shard may add it. A step is one conditional
  * write of a name, so no lock is needed. The fiber asks nobody while no step is due.
  *
- * README.md, invariants N3, N5 and N6. */
+ * README.md, invariants N3 and N5 to N7. */
 #include "chassis/scaling.h"
 #include "server.h"
 #include "strata/txlayer/v1/placement.strata.h"
 
 enum {
-    LOOK_MS = 500, /* while a step waits for the last one to settle */
+    LOOK_MS = 500,          /* while a step waits for the last one to settle */
+    SILENCE_LOOK_MS = 2000, /* while a machine is silent, because `replace-after` may change */
     NAMES_MS = 2000,
     SHARD_REST_S = 20, /* after a change, until the leaders have moved and their loads tell of it */
 };
@@ -38,19 +39,21 @@ static bool leads(const struct txn__answer *answer, const Strata__Txlayer__V1__K
     return base_bytes_eq_str(ch_bytes_of(kept->leader), answer->target);
 }
 
-/* Asks the txservers. False: a shard has no leader, or the last step has not settled (N6). */
-static CH_WAITS bool is_ready(struct round *round, bool repairs)
+/* Asks the txservers whether a step has what it needs (N6). */
+static CH_WAITS bool is_ready(struct round *round, enum txn__needs needs)
 {
     struct base_bytes tasks = base_bytes(round->choice.tasks, round->choice.plan.servers);
     round->census = txn__plans_search(round->plans, &round->arena);
     for (unsigned i = 0; i < round->shards; i++)
         if (!round->census.seen[i].leader || !answer_of(round, round->census.seen[i].leader))
             return false;
-    for (unsigned i = 0; i < CH_CHOSEN_MAX && !repairs; i++) {
+    for (unsigned i = 0; i < CH_CHOSEN_MAX && needs != TXN__NEEDS_LEADERS; i++) {
         if (round->offer.states[i] != CH_TASK_READY && round->offer.states[i] != CH_TASK_DRAINING)
             continue;
         const struct txn__answer *answer = answer_of(round, round->plans->targets[i]);
-        if (!answer || !answer->told->settled || answer->told->shards != round->shards ||
+        if (!answer ||
+            !(needs == TXN__NEEDS_JOINED ? answer->told->joined : answer->told->settled) ||
+            answer->told->shards != round->shards ||
             !base_bytes_eq(ch_bytes_of(answer->told->tasks), tasks))
             return false;
     }
@@ -112,8 +115,8 @@ static CH_WAITS void shard_consider(struct round *round)
     if (plans->scaling != TXN__SCALING_ACTIVE || !plans->is_first ||
         round->offer.version != round->choice.version ||
         ch_now(plans->env) < plans->planned_at + SHARD_REST_S * CH_S ||
-        !txn__shard_allowed(&round->choice.plan, round->shards) || !is_ready(round, false) ||
-        !round->census.complete)
+        !txn__shard_allowed(&round->choice.plan, round->shards) ||
+        !is_ready(round, TXN__NEEDS_SETTLED) || !round->census.complete)
         return;
     const struct txn__answer *full = saturated(&round->census);
     const struct txn__answer *next = full ? relief_of(round, full) : NULL;
@@ -138,25 +141,44 @@ static bool is_in_charge(const struct txn__server *server)
     return first && strcmp(server->plans.targets[first - states], server->tasks.self) == 0;
 }
 
-/* True: a step was due, so look again soon. */
-static CH_WAITS bool look(struct txn__server *server)
+/* A machine that has only just fallen silent may be rebooting, so its task counts as unhealthy.
+ * Returns whether there is such a task. */
+static bool silence_excuse(const struct txn__server *server, struct txn__offer *offer)
+{
+    ch_time after = server->config->replace_after, now = ch_now(server->env);
+    bool any = false;
+    for (size_t i = 0; i < CH_CHOSEN_MAX; i++) {
+        if (offer->states[i] != CH_TASK_SILENT ||
+            (after && now - server->plans.silent_since[i] >= after))
+            continue;
+        offer->states[i] = CH_TASK_CHOSEN;
+        any = true;
+    }
+    return any;
+}
+
+/* Returns when to look again although nothing has changed. */
+static CH_WAITS ch_time look(struct txn__server *server)
 {
     struct txn__plans *plans = &server->plans;
     struct round round = { plans, plans->own, plans->offer, server->shard_count, plans->changes };
     bool shard_wanted = plans->shard_wanted && !server->config->witness;
     plans->shard_wanted = false;
     if (!txn__plans_can_choose(plans))
-        return false;
+        return CH_NEVER;
+    bool excused = silence_excuse(server, &round.offer);
     round.shards = plans->shards > round.shards ? plans->shards : round.shards;
     struct txn__step step =
         txn__servers_step(&round.choice, &round.offer, round.shards, plans->scaling, &round.arena);
     bool due = step.choice && is_in_charge(server);
-    if (due && is_ready(&round, step.repairs))
+    if (due && is_ready(&round, step.needs))
         step_take(&round, step);
     else if (!step.choice && shard_wanted)
         shard_consider(&round);
     base_arena_free(&round.arena);
-    return due;
+    return due       ? ch_in(server->env, LOOK_MS * CH_MS)
+           : excused ? ch_in(server->env, SILENCE_LOOK_MS * CH_MS)
+                     : CH_NEVER;
 }
 
 void txn__planner_fiber(void *arg)
@@ -165,7 +187,7 @@ void txn__planner_fiber(void *arg)
     struct txn__server *server = arg;
     while (!ch_cancelled()) {
         uint64_t changes = server->plans.changes;
-        ch_time until = look(server) ? ch_in(server->env, LOOK_MS * CH_MS) : CH_NEVER;
+        ch_time until = look(server);
         if (changes == server->plans.changes)
             (void)!ch_cond_wait(&server->plans.news, until);
     }

@@ -65,6 +65,14 @@ static struct name name_of(struct ch_name_watch *watch, const char *path, struct
     return (struct name){ "" };
 }
 
+static void offer_learn(struct txn__plans *plans, const char *text)
+{
+    for (size_t i = 0; i < CH_CHOSEN_MAX; i++)
+        if (plans->offer.states[i] != CH_TASK_SILENT)
+            plans->silent_since[i] = ch_now(plans->env);
+    plans->offer = txn__offer_parse(text);
+}
+
 static void names_read(struct txn__plans *plans)
 {
     static const char what[] = "placement";
@@ -79,7 +87,7 @@ static void names_read(struct txn__plans *plans)
                      : !state.version || strcmp(state.text, CH_SCALING_OFF) == 0
                          ? TXN__SCALING_OFF
                          : TXN__SCALING_PAUSED;
-    plans->offer = txn__offer_parse(name_of(plans->scaling_watch, plans->offer_name, &arena).text);
+    offer_learn(plans, name_of(plans->scaling_watch, plans->offer_name, &arena).text);
     if (malformed || !txn__choice_parse(&plan, chosen.text, chosen.version, &own)) {
         plans->offer = txn__offer_parse(""); /* so that the planner takes no step */
         ch_trouble(plans->env, what, "%s holds \"%s\", which is not a placement plan",

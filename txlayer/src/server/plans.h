@@ -32,6 +32,7 @@ struct txn__plans {
     struct txn__choice own;
     ch_time planned_at; /* when `own` last changed */
     struct txn__offer offer;
+    ch_time silent_since[CH_CHOSEN_MAX]; /* when this server first saw the task as CH_TASK_SILENT */
     enum txn__scaling scaling;
     bool knows_zones;  /* `zones` has them all */
     bool is_first;     /* this zone adds the shards */

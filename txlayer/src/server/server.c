@@ -19,14 +19,16 @@ static const struct ch_config_key keys[] = {
               "name or address of the Bigtable service; empty: /<cluster>/tabletserver"),
     CH_CONFIG(txn__config, instance, "instance", CH_CONFIG_STRING, TAB_OWN_INSTANCE,
               "the Bigtable instance that holds the table txdata"),
-    { "shards", CH_CONFIG_INT, offsetof(struct txn__config, shards), "4",
-      "number of shards for new databases; it must be equal on all txservers, and must never "
-      "change",
+    { "shards", CH_CONFIG_INT, offsetof(struct txn__config, shards), "auto",
+      "number of shards on which databases begin; it cannot change; auto: as strata cluster init "
+      "--shards chose it, or 4",
       1, TXN_PLAN_SHARDS_MAX },
     CH_CONFIG(txn__config, retention, "retention", CH_CONFIG_DURATION, "3600s",
               "how far into the past reads may go, unless a database keeps its versions longer"),
     CH_CONFIG_AUTO(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "auto",
-                   "row cache of each member of a shard", 64, 64, 512),
+                   "row cache of each member of a shard; more than four members of a server divide "
+                   "four times as much",
+                   64, 64, 512),
     CH_CONFIG_AUTO(txn__config, conflict_bytes, "conflict-bytes", CH_CONFIG_SIZE, "auto",
                    "memory for conflict checks in each member of a shard; when it is full, long "
                    "transactions may abort",
@@ -49,13 +51,16 @@ static const struct ch_config_key keys[] = {
     { "spread-commits", CH_CONFIG_INT, offsetof(struct txn__config, spread_commits), "auto",
       "commits a second that a database may make in one shard before some of its entity groups "
       "move to another shard; 0: they never move; auto: when writes saturate its leader, or at "
-      "5000 without automatic scaling",
+      "5000 without automatic scaling, and only if a move would help",
       0, INT32_MAX, true },
     { "spread-every", CH_CONFIG_DURATION, offsetof(struct txn__config, spread_every), "10s",
       "period over which the load for --spread-commits is measured", 100 * CH_MS, 600 * CH_S,
       true },
     { "follower-reads", CH_CONFIG_BOOL, offsetof(struct txn__config, follower_reads), "true",
       "let a shard's followers serve reads while its leader is busy", 0, 0, true },
+    CH_CONFIG_LIVE(txn__config, replace_after, "replace-after", CH_CONFIG_DURATION, "600s",
+                   "silence of a machine after which other txservers take over the shards of its "
+                   "txserver; 0s: never"),
     CH_CONFIG(txn__config, witness, "witness", CH_CONFIG_BOOL, "false",
               "only vote and keep logs, in a zone without data"),
     CH_CONFIG(txn__config, alone, "alone", CH_CONFIG_BOOL, "false",
@@ -67,6 +72,7 @@ static CH_WAITS struct base_status open_shards(struct txn__server *server,
                                                const struct ch_service_start *how)
 {
     BASE_TRY(con_journal_open(how->env, server->data_dir, 0, &server->journal));
+    BASE_TRY(txn__first_shards_find(server, how));
     BASE_TRY(con_tasks_find(how->env, how->naming, how->common->cell, how->common->task,
                             how->common->zones, how->common->data_dir, &server->tasks));
     if (server->config->alone)
@@ -145,6 +151,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         txn__pages_new(ch_sim_threshold(how->env, "txlayer bytes of cached pages", 64 << 10,
                                         ch_memory_share(how->env, 64, TXN__PAGES_BYTES_MAX)),
                        ch_random(how->env));
+    txn__budgets_share(server);
     status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);

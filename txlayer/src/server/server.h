@@ -10,6 +10,11 @@
 #include "plans.h"
 #include "replay.h"
 
+/* The bytes that each member may use (budgets.c). */
+struct txn__budgets {
+    size_t cache, conflict, kept;
+};
+
 struct txn__server {
     struct ch_env *env;
     const struct txn__config *config;
@@ -23,16 +28,19 @@ struct txn__server {
     struct txn_client *client;
     struct txn__holds holds;
     struct txn__pages *pages;
+    struct txn__budgets budgets;
     struct con_tasks tasks;
     struct txn__plans plans;
     struct txn__shard *shards[TXN_PLAN_SHARDS_MAX]; /* also those of which it is no member */
     uint32_t shard_count;
+    uint32_t first_shards;           /* those of them on which databases begin */
     struct ch_mutex placing;         /* held while members are opened, closed or founded */
     struct ch_name_watch *recovered; /* fence.c */
     const char *recovered_name;
     struct txn__replay replay;
     struct ch_gate gate;
-    uint64_t work; /* for the writes of all its members (spread/balance.h) */
+    uint64_t work;  /* for the writes of all its members (spread/balance.h) */
+    uint64_t scans; /* of all its members, as txn__lane_count_scan counts them */
     char *cell, *data_dir;
     bool has_old_log;         /* old_log.h */
     struct ch_done may_serve; /* the data table exists */
@@ -40,6 +48,16 @@ struct txn__server {
 
 /* The daemon: ch_service_run(&txn__service, …). */
 extern const struct ch_service_def txn__service;
+
+/* ---- first_shards.c ---- */
+/* Sets server->first_shards. In a new zone, it waits until another zone answers.
+ * FAILED_PRECONDITION: the flag or the server's directory disagrees with the cluster. */
+struct base_status txn__first_shards_find(
+    struct txn__server *server, const struct ch_service_start *how) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- budgets.c ---- */
+/* Divides the server's memory among its members. Call it every few seconds. */
+void txn__budgets_share(struct txn__server *server);
 
 /* ---- placer.c ---- */
 /* Opens this server's members, and follows the plans from then on, in the server's gate. */

@@ -116,8 +116,7 @@ static struct txn__shard *shard_of(struct txn__server *server, ProtobufCBinaryDa
                                    txn__outcome **outcome)
 {
     struct base_status status = txn__database_check(ch_bytes_of(name));
-    uint32_t index =
-        to ? to->shard : txn__shard_of(ch_bytes_of(name), (uint32_t)server->config->shards);
+    uint32_t index = to ? to->shard : txn__shard_of(ch_bytes_of(name), server->first_shards);
     if (!base_failed(status) && !txn__shard_at(server, index))
         status = base_status_make(BASE_UNAVAILABLE, "this server knows no shard %u", index);
     if (!base_failed(status))

@@ -66,14 +66,13 @@ struct txn__zone *txn__shard_zone_named(struct txn__shard *shard, struct base_by
 
 bool txn__shard_is_first(const struct txn__shard *shard, struct base_bytes database)
 {
-    return txn__shard_of(database, (uint32_t)shard->config->shards) == shard->index;
+    return txn__shard_of(database, shard->server->first_shards) == shard->index;
 }
 
 txn__map *txn__shard_first_map(const struct txn__shard *shard, struct base_bytes database,
                                struct base_arena *arena)
 {
-    return txn__map_first(arena, txn__shard_of(database, (uint32_t)shard->config->shards),
-                          shard->zone);
+    return txn__map_first(arena, txn__shard_of(database, shard->server->first_shards), shard->zone);
 }
 
 bool txn__shard_serves(struct txn__shard *shard)
@@ -101,7 +100,7 @@ void txn__shard_batch_written(struct txn__shard *shard)
     shard->unwritten = TAILQ_NEXT(batch, link);
     if (txn__replay_is_due(shard)) /* Y8: the table may have lost any batch since the snapshot */
         return;
-    while (shard->kept_bytes > ch_memory_share(shard->env, 64, TXN__KEPT_BYTES_MAX))
+    while (shard->kept_bytes > shard->server->budgets.kept)
         forget_first(shard);
 }
 

@@ -36,7 +36,7 @@ enum {
 /* The configuration of a txserver. */
 struct txn__config {
     char *tablet, *instance;
-    int64_t shards;
+    int64_t shards;                       /* -1: auto. The server has the number in force */
     ch_time retention;                    /* of old versions */
     uint64_t cache_bytes, conflict_bytes; /* of one shard */
     uint64_t log_bytes;                   /* that make a snapshot due */
@@ -44,7 +44,8 @@ struct txn__config {
     ch_time sweep_every, sweep_behind;
     int64_t spread_commits; /* a second, beyond which a database is spread; 0: none; -1: auto */
     ch_time spread_every;
-    int64_t count_rows; /* that a count scans before the table counts on */
+    ch_time replace_after; /* 0: a silent txserver is never replaced */
+    int64_t count_rows;    /* that a count scans before the table counts on */
     bool sweep_off, follower_reads;
     bool witness; /* its members only vote and keep the log */
     bool alone;   /* its job has no other task, and never gets one */

@@ -1,6 +1,7 @@
 /* balance.c: see balance.h. */
 #include "balance.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -151,20 +152,28 @@ struct txn__advice txn__balance(struct base_arena *arena, const txn__map *map,
 static const float SATURATED = 0.7f, WRITES_MIN = 0.35f, STARVED_LITTLE = 0.35f;
 static const float ROOM = 0.75f; /* a helper's load, as a share of the saturated thread's */
 static const float MOVABLE_MIN = 0.5f;
-/* Of a core. Under load each owner spends about half of this on messages, timestamps and syncs,
- * however few commits it has. So dividing less would make the database slower. */
-static const float WRITING_MIN = 0.2f;
+/* A thread that batches is busy long before it is full. Each further owner divides the same commits
+ * into smaller messages and batches, so it helps only if so many wait or are in flight. */
+static const float DEPTH_MIN = 200;
+/* Each scan of a sharded database asks all owners. With less than the first share of a thread that
+ * costs less than the writes gain, and with more than the second it costs more. */
+static const float SCANS_LITTLE = 0.1f, SCANS_MUCH = 1.0f / 3;
+/* Of the time of all owners' threads together. It is above SCANS_LITTLE, so that the same load on
+ * one thread causes no new move. */
+static const float SCANS_MERGED = 0.125f;
+/* Of a core. So few writes merge in a database that no saturation has divided. */
+static const float WRITING_QUIET = 0.07f;
 enum { SATURATED_PERIODS = 6, RELIEVABLE_PERIODS = 3, LASTING_PERIODS = 30, QUIET_SHARE = 3 };
 
-/* The time for writes, with their part of the waits for a core. */
-static float stretched(float busy, float starved, float writing)
+/* The time for some of the work, with its part of the waits for a core. */
+static float stretched(float busy, float starved, float some)
 {
-    return busy > 0 ? writing * (1 + starved / busy) : 0;
+    return busy > 0 ? some * (1 + starved / busy) : 0;
 }
 
 bool txn__balance_notable(float busy, float starved, float writing)
 {
-    return writing >= WRITING_MIN / 2 && stretched(busy, starved, writing) >= WRITES_MIN / 2;
+    return stretched(busy, starved, writing) >= WRITES_MIN / 2;
 }
 
 static float pressure_of(const txn__survey *survey)
@@ -180,6 +189,33 @@ static float writing_of(const txn__survey *survey)
 static float full_of(const txn__survey *survey)
 {
     return survey->busy + survey->starved;
+}
+
+/* The greatest share of an owner's thread that the database's scans take. */
+static float scans_most(const txn__map *map, txn__survey *const *surveys)
+{
+    float most = 0;
+    for (size_t i = 0; i < map->n_owners; i++)
+        most = MAX(most, stretched(surveys[i]->busy, surveys[i]->starved, surveys[i]->scanning));
+    return most;
+}
+
+bool txn__balance_gains(const txn__map *map, txn__survey *const *surveys, const txn__survey *from)
+{
+    return from->depth >= DEPTH_MIN && scans_most(map, surveys) < SCANS_LITTLE;
+}
+
+/* Whether scans lose more by the sharding than writes gain. A map that an administrator has made
+ * stays. */
+static bool scans_suffer(const txn__map *map, txn__survey *const *surveys)
+{
+    float scanning = 0, busy = 0;
+    for (size_t i = 0; i < map->n_owners; i++) {
+        scanning += surveys[i]->scanning;
+        busy += surveys[i]->busy;
+    }
+    return map->saturated_at > 0 && scans_most(map, surveys) > SCANS_MUCH &&
+           scanning >= SCANS_MERGED * busy;
 }
 
 /* Whether `to` is another txserver, and has other cores if `from` lacks those. */
@@ -260,7 +296,7 @@ struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *m
         if (!from->measured || !from->address.len)
             return (struct txn__advice){ 0 };
         if (full_of(from) < SATURATED || pressure_of(from) < WRITES_MIN ||
-            from->writing < WRITING_MIN || from->movable < MOVABLE_MIN)
+            from->movable < MOVABLE_MIN || !txn__balance_gains(map, surveys, from))
             continue;
         struct txn__advice one = relieve_saturated(arena, map, surveys, count, servers, from);
         saturated = true;
@@ -270,9 +306,8 @@ struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *m
     }
     /* A move ends the waits for a core that caused it. So only the CPU time shows a lower load. */
     struct txn__advice merged =
-        map->saturated_at > 0
-            ? merge(arena, map, surveys, writing_of, map->saturated_at / QUIET_SHARE)
-            : merge(arena, map, surveys, writing_of, WRITING_MIN / QUIET_SHARE);
+        merge(arena, map, surveys, writing_of,
+              map->saturated_at > 0 ? map->saturated_at / QUIET_SHARE : WRITING_QUIET);
     saturated = has_lasted(&trend->saturated, saturated, SATURATED_PERIODS);
     if (relief.next) /* a shard that was just added gets its chance */
         trend->stuck = 0;
@@ -280,18 +315,33 @@ struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *m
     bool quiet = has_lasted(&trend->quiet, merged.next, LASTING_PERIODS);
     if (has_lasted(&trend->relievable, relief.next, RELIEVABLE_PERIODS) && saturated)
         return relief;
+    if (has_lasted(&trend->scanned, scans_suffer(map, surveys), SATURATED_PERIODS)) {
+        merged = merge(arena, map, surveys, writing_of, INFINITY);
+        merged.why = "its queries lose more by the sharding than its writes gain";
+        return merged;
+    }
     return quiet ? merged : (struct txn__advice){ .wants_shard = stuck };
 }
 
 /* ---- work ---- */
 
-enum { COMMIT_WORK = 24, BYTES_A_WORK = 1024 };
+enum { COMMIT_WORK = 24, BYTES_A_WORK = 1024, UPDATE_ROWS = 6 /* an entity and its index rows */ };
+
+static uint64_t rows_of(const struct txn__logged *txn)
+{
+    return txn->write_count + txn->bytes / BYTES_A_WORK;
+}
+
+double txn__commits_worth(const struct txn__logged *txn)
+{
+    return (double)(COMMIT_WORK + rows_of(txn)) / (COMMIT_WORK + UPDATE_ROWS);
+}
 
 /* A commit of several groups may become a two-phase commit. Each participant then pays more than a
  * whole commit's fixed cost, and logs its rows twice. So only a large one gains from a move. */
 struct txn__work txn__work_of(const struct txn__logged *txn)
 {
-    uint64_t rows = txn->write_count + txn->bytes / BYTES_A_WORK, all = COMMIT_WORK + rows;
+    uint64_t rows = rows_of(txn), all = COMMIT_WORK + rows;
     for (size_t i = 1; i < txn->write_count; i++)
         if (!base_bytes_eq(txn->writes[i].group, txn->writes[0].group))
             return (struct txn__work){ all, MAX(rows * 2 / 3, COMMIT_WORK / 2) - COMMIT_WORK / 2 };

@@ -23,13 +23,15 @@ struct txn__advice txn__balance(struct base_arena *arena, const txn__map *map,
 
 /* What the surveys of the last periods have shown. A zeroed struct has seen none. */
 struct txn__trend {
-    unsigned saturated, relievable, stuck, quiet; /* for how many periods each has held */
+    unsigned saturated, relievable, stuck, quiet, scanned; /* for how many periods each has held */
 };
 /* Like txn__balance, but by the time that the leaders spend on writes (SPREAD.md). Call it once a
  * period. `servers`: the txservers that may lead shards. */
 struct txn__advice txn__balance_time(struct base_arena *arena, const txn__map *map,
                                      txn__survey *const *surveys, size_t count, unsigned servers,
                                      struct txn__trend *trend);
+/* Whether a further owner would make the database faster, if `from` has too many writes. */
+bool txn__balance_gains(const txn__map *map, txn__survey *const *surveys, const txn__survey *from);
 /* Whether writes take enough of a thread to be worth a sample and surveys. */
 bool txn__balance_notable(float busy, float starved, float writing);
 
@@ -38,6 +40,8 @@ struct txn__work {
     uint64_t all, movable;
 };
 struct txn__work txn__work_of(const struct txn__logged *txn);
+/* A commit's work, as a number of commits that each update one entity. */
+double txn__commits_worth(const struct txn__logged *txn);
 /* The work of a member that only keeps a batch of this size. */
 uint64_t txn__work_to_follow(size_t bytes);
 

@@ -193,7 +193,7 @@ static struct txn__step number_follow(struct draft *draft, unsigned shards,
         return server_add(draft, asked);
     if (!wanted && scaling == TXN__SCALING_ACTIVE && draft->offer.hosts > servers &&
         shards_can_use(servers + 1, shards))
-        return server_add(draft, "a further host can share their work");
+        return server_add(draft, "a txserver is saturated, and a further host can share its work");
     if (idle >= 0 && draft->choice.version)
         return task_stop(draft, idle);
     if (wanted && wanted < servers)
@@ -214,12 +214,19 @@ struct txn__step txn__servers_step(const struct txn__choice *choice, const struc
         MAX(planned(&draft, CH_TASK_GONE), offer->room ? -1 : planned(&draft, CH_TASK_UNPLACED));
     if (lost >= 0) {
         struct txn__step step = server_replace(&draft, lost, "is gone");
-        step.repairs = true;
+        step.needs = TXN__NEEDS_LEADERS;
+        return step;
+    }
+    int silent = planned(&draft, CH_TASK_SILENT);
+    if (silent >= 0) {
+        struct txn__step step = server_replace(&draft, silent, "has been unreachable for too long");
+        step.needs = TXN__NEEDS_JOINED;
         return step;
     }
     if (planned(&draft, CH_TASK_CHOSEN) >= 0 || planned(&draft, CH_TASK_UNPLACED) >= 0)
         return (struct txn__step){ 0 };
     int left = MAX(outside(&draft, CH_TASK_DRAINING), outside(&draft, CH_TASK_GONE));
+    left = MAX(left, outside(&draft, CH_TASK_SILENT));
     if (left < 0 && !offer->room)
         left = outside(&draft, CH_TASK_UNPLACED);
     if (left >= 0)

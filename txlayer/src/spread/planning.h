@@ -33,13 +33,22 @@ struct txn__offer txn__offer_parse(const char *text);
 /* Whether the job has the plan's tasks. Without a plan it must have three. */
 bool txn__offer_covers(const struct txn__offer *offer, const struct txn__choice *choice);
 
+/* What a step waits for (N6). Each value includes those after it. */
+enum txn__needs {
+    TXN__NEEDS_SETTLED, /* The txservers have carried out the last step. */
+    /* Each healthy txserver has joined its shards. A silent one's predecessor may have to stay, so
+     * the replacement of a silent one cannot wait for more. */
+    TXN__NEEDS_JOINED,
+    TXN__NEEDS_LEADERS, /* Every shard has a leader. An administrator has given the machine up. */
+};
 struct txn__step {
     const char *choice; /* the next text of CH_CHOSEN_NAME; NULL: nothing is to be done */
     const char *reason;
-    bool repairs; /* it replaces a lost task, so it cannot wait until the shards have settled */
+    enum txn__needs needs;
 };
 enum txn__scaling { TXN__SCALING_OFF, TXN__SCALING_PAUSED, TXN__SCALING_ACTIVE };
-/* Drains and an administrator's number do not need scaling. A pause keeps an idle task. */
+/* Drains, replacements and an administrator's number do not need scaling. A pause keeps an idle
+ * task. CH_TASK_SILENT must stand only for the tasks that have been silent for long enough. */
 struct txn__step txn__servers_step(const struct txn__choice *choice, const struct txn__offer *offer,
                                    unsigned shards, enum txn__scaling scaling,
                                    struct base_arena *arena);

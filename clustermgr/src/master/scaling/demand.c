@@ -95,30 +95,40 @@ static CH_WAITS struct base_status hold_write(struct clu_master *master, const s
                       : clu__name_delete(master, path);
 }
 
+const struct clu_task *clu__most_saturated(const struct clu_job *job, bool several_hosts)
+{
+    const struct clu_task *worst = NULL;
+    uint32_t most = 0;
+
+    for (uint32_t i = 0; i < job->spec->tasks; i++) {
+        struct clu_thread thread = job->tasks[i]->thread;
+
+        if (job->tasks[i]->state == CLU_TASK(RUNNING) &&
+            clu_thread_saturated(thread, several_hosts) && thread.busy + thread.starved > most) {
+            most = thread.busy + thread.starved;
+            worst = job->tasks[i];
+        }
+    }
+    return worst;
+}
+
 /* Returns the most saturated task, or NULL. Adds the threads' busy time to *busy. */
 static const struct clu_task *threads_sample(struct clu_state *state, struct clu_job *job,
                                              struct base_arena *arena, uint64_t *busy)
 {
     struct clu_thread *threads = BASE_NEW_ARRAY(arena, struct clu_thread, job->spec->tasks + 1);
-    const struct clu_task *worst = NULL;
     bool several_hosts = clu__several_hosts(state);
-    uint32_t most = 0;
 
     for (uint32_t i = 0; i < job->spec->tasks; i++) {
         if (job->tasks[i]->state != CLU_TASK(RUNNING))
             continue;
-        struct clu_thread thread = threads[i] = job->tasks[i]->thread;
-
-        *busy += thread.busy;
-        if (clu_thread_saturated(thread, several_hosts) && thread.busy + thread.starved > most) {
-            most = thread.busy + thread.starved;
-            worst = job->tasks[i];
-        }
+        threads[i] = job->tasks[i]->thread;
+        *busy += threads[i].busy;
     }
     memmove(job->needs + 1, job->needs, sizeof(job->needs) - sizeof(job->needs[0]));
     job->needs[0] =
         clu_saturation_need(threads, job->spec->tasks, job->spec->autoscale->min, several_hosts);
-    return worst;
+    return clu__most_saturated(job, several_hosts);
 }
 
 void clu__demand_follow(struct clu_master *master, struct clu_job *job, struct base_arena *arena)

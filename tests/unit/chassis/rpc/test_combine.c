@@ -11,8 +11,9 @@ enum { OPS_MAX = 4, CALLERS = 23 };
 
 static struct ch_combiner combiner;
 static enum base_code refusal; /* of shared messages */
-static size_t messages, shared;
-static bool in_one_turn;
+static size_t messages, shared, sent;
+static bool in_one_turn, crowded;
+static ch_time usual = CH_MS; /* that a message takes at least */
 static struct caller {
     ch_time delay, took;
     int64_t seconds;
@@ -20,9 +21,10 @@ static struct caller {
 
 static CH_WAITS struct base_status send_ops(void *self, struct ch_combined_message *message)
 {
-    ch_time takes = CH_MS;
+    ch_time takes = usual;
     cr_assert_leq(message->count, OPS_MAX);
     messages++;
+    sent += message->count;
     shared += message->count > 1;
     message->results = BASE_NEW_ARRAY(message->arena, ProtobufCMessage *, message->count);
     message->result_count = message->count;
@@ -31,6 +33,7 @@ static CH_WAITS struct base_status send_ops(void *self, struct ch_combined_messa
         takes = MAX(takes, ((Google__Protobuf__Duration *)message->ops[i])->seconds * CH_S);
     }
     ch_sleep_until(combiner.env, ch_in(combiner.env, takes));
+    message->crowded = crowded;
     return refusal && message->count > 1 ? base_status_make(refusal, "refused") : BASE_STATUS_OK;
 }
 
@@ -98,6 +101,38 @@ Test(combine, slow_operations_hold_up_others_only_briefly)
     for (size_t i = 4; i < CALLERS; i++)
         cr_assert_lt(callers[i].took, 210 * CH_MS);
     cr_assert_lt(callers[CALLERS - 1].took, 2 * CH_MS);
+}
+
+/* The first caller hears whether the server is crowded, and the others come right after that. */
+static void run_at_slow_server(ch_time answers_take)
+{
+    usual = answers_take;
+    for (size_t i = 1; i < CALLERS; i++)
+        callers[i].delay = usual + CH_MS;
+    run();
+}
+
+Test(combine, a_slow_server_gets_operations_again)
+{
+    run_at_slow_server(300 * CH_MS);
+    cr_assert_gt(sent, CALLERS);
+}
+
+Test(combine, a_crowded_server_gets_each_operation_once)
+{
+    crowded = true;
+    run_at_slow_server(300 * CH_MS);
+    cr_assert_eq(sent, CALLERS);
+}
+
+Test(combine, the_silence_of_a_crowded_server_ends_the_patience)
+{
+    crowded = true;
+    for (size_t i = 1; i <= 4; i++)
+        callers[i].seconds = 10;
+    run_at_slow_server(CH_MS);
+    for (size_t i = 5; i < CALLERS; i++)
+        cr_assert_lt(callers[i].took, (CH_CROWDED_SILENCE_MS + 10) * CH_MS);
 }
 
 Test(combine, an_older_server_gets_one_shared_message)

@@ -10,6 +10,7 @@
  * 3. A get for which the others of its message left no room is told to come again. */
 #include "message.h"
 #include "server/lanes.h"
+#include "server/server.h"
 
 #include <stdlib.h>
 
@@ -60,7 +61,7 @@ static bool is_worth_caching(const struct txn__lead *lead, const struct txn__get
     if (is_bulk(get))
         return false;
     return keys < LARGE_KEYS_MIN || keys * len < LARGE_BYTES_MIN ||
-           txn__rows_bytes(lead->rows) + 2 * len < lead->shard->config->cache_bytes ||
+           txn__rows_bytes(lead->rows) + 2 * len < lead->shard->server->budgets.cache ||
            ch_random_below(lead->env, LARGE_EVICTS_ONE_IN) == 0;
 }
 

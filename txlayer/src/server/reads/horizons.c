@@ -14,6 +14,7 @@
 #include "chassis/sim.h"
 #include "chassis/trouble.h"
 #include "server/lanes.h"
+#include "server/server.h"
 #include "server/late_writes.h"
 
 enum {
@@ -370,7 +371,7 @@ static void run_collector(void *arg)
 struct base_status txn__horizons_start(struct txn__lead *lead)
 {
     const struct txn__config *config = lead->shard->config;
-    if (config->sweep_off || lead->shard->index >= config->shards)
+    if (config->sweep_off || lead->shard->index >= lead->shard->server->first_shards)
         return BASE_STATUS_OK;
     BASE_TRY(ch_gate_spawn(&lead->gate, "txn horizons", run_collector, lead));
     return txn__sweep_start(lead);

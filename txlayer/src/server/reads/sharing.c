@@ -200,9 +200,11 @@ void txn__sharing_count(struct txn__lead *lead, size_t rows)
     }
 }
 
-Strata__Txlayer__V1__Readers *txn__sharing_tell(struct txn__lead *lead, struct base_arena *arena)
+Strata__Txlayer__V1__Readers *txn__sharing_tell(struct txn__lead *lead,
+                                                const Strata__Txlayer__V1__Flow *flow,
+                                                struct base_arena *arena)
 {
-    const struct txn__sharing *sharing = &lead->sharing;
+    struct txn__sharing *sharing = &lead->sharing;
     if (!lead->follower && !sharing->on) {
         if (load_of(lead->env) >= TXN__SHARING_LOAD || pretends_busy(lead->env))
             ch_cond_signal(&lead->sharing.busy);
@@ -218,6 +220,11 @@ Strata__Txlayer__V1__Readers *txn__sharing_tell(struct txn__lead *lead, struct b
         readers->followers[readers->n_followers++] =
             ch_data_str(base_arena_strdup(arena, sharing->invitees[i].target));
         readers->shares[readers->n_shares++] = sharing->shares.followers[i].share;
+    }
+    if (flow && !lead->follower) {
+        struct txn__flow_part part = txn__shares_part(&sharing->shares, flow->id, flow->reads);
+        readers->from = part.from;
+        readers->to = part.to;
     }
     return readers;
 }

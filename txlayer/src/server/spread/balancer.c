@@ -26,9 +26,9 @@ static uint64_t a_second(uint64_t count, ch_time period)
     return count * 1000 / (uint64_t)(period / CH_MS + 1);
 }
 
-/* `work`: that of the whole server in the period. */
+/* `work` and `scans`: those of the whole server in the period. */
 static void end_period(struct txn__lead *lead, ch_time period, struct ch_thread_load thread,
-                       uint64_t work)
+                       uint64_t work, uint64_t scans)
 {
     lead->period.commits = 0;
     lead->period.busy = thread.busy;
@@ -44,6 +44,8 @@ static void end_period(struct txn__lead *lead, ch_time period, struct ch_thread_
         lane->last_load = lane->load;
         lane->last_load.commits = a_second(lane->load.commits, period);
         lane->last_load.writing = thread.writing * (float)lane->load.work.all / (float)(work + 1);
+        lane->last_load.scanning = thread.scanning * (float)lane->load.scans / (float)(scans + 1);
+        lane->last_load.depth = lane->load.depth * (double)CH_S / (double)period;
         lane->last_load.notable =
             lead->shard->config->spread_commits < 0 &&
             txn__balance_notable(thread.busy, thread.starved, lane->last_load.writing);
@@ -84,6 +86,8 @@ void txn__balancer_survey(struct txn__lead *lead, struct base_bytes database,
     survey->busy = lead->period.busy;
     survey->starved = lead->period.starved;
     survey->writing = load->writing;
+    survey->scanning = load->scanning;
+    survey->depth = (float)load->depth;
     survey->movable = (float)load->work.movable / (float)(load->work.all + 1);
     survey->groups = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, load->groups.count);
     for (size_t i = 0; i < load->groups.count; i++)
@@ -149,7 +153,9 @@ static CH_WAITS struct txn__advice advise_by_load(struct txn__lane *lane, const 
     if (server->config->spread_commits > 0)
         return by_commits;
     /* Few commits may be much work, so their number merges nothing that saturation has divided. */
-    if (map->saturated_at > 0 && by_commits.next && by_commits.from->commits <= AUTO_COMMITS)
+    bool merges = by_commits.next && by_commits.from->commits <= AUTO_COMMITS;
+    if (merges ? map->saturated_at > 0
+               : by_commits.next && !txn__balance_gains(map, surveys, by_commits.from))
         by_commits.next = NULL;
     unsigned servers =
         server->plans.own.plan.servers ? server->plans.own.plan.servers : TXN_PLAN_MEMBERS;
@@ -189,10 +195,10 @@ static void announce(const struct txn__lane *lane, const struct txn__advice *adv
     ch_scaling_event(
         lane->lead->env,
         "Entity groups of database %s moved from shard %u to shard %u: %s. Its %llu commits a "
-        "second took %.0f %% of a core at %.*s. That thread ran or waited for a core %.0f %% of "
-        "the time, and that of %.*s %.0f %%.",
+        "second took %.0f %% of a core at %.*s, where %.0f were in flight. That thread ran or "
+        "waited for a core %.0f %% of the time, and that of %.*s %.0f %%.",
         lane->name, from->shard, to->shard, advice->why, (unsigned long long)from->commits,
-        100 * from->writing, BASE_FMT(ch_bytes_of(from->leader)),
+        100 * from->writing, BASE_FMT(ch_bytes_of(from->leader)), from->depth,
         100 * (from->busy + from->starved), BASE_FMT(ch_bytes_of(to->leader)),
         100 * (to->busy + to->starved));
 }
@@ -260,6 +266,7 @@ static void run_balancer(void *arg)
     struct txn__lead *lead = arg;
     const struct txn__shard *shard = lead->shard;
     uint64_t commits = shard->metrics->commits->value, work = shard->server->work;
+    uint64_t scans = shard->server->scans;
     struct ch_load_mark mark = { 0 };
     ch_thread_load_since(lead->env, &mark);
     ch_time begun = ch_now(lead->env), well = begun;
@@ -268,8 +275,9 @@ static void run_balancer(void *arg)
     while (!lead->closed &&
            ch_sleep_until(lead->env, begun + shard->config->spread_every) != CH_CANCELLED) {
         ch_time period = ch_now(lead->env) - begun;
-        end_period(lead, period, ch_thread_load_since(lead->env, &mark),
-                   shard->server->work - work);
+        end_period(lead, period, ch_thread_load_since(lead->env, &mark), shard->server->work - work,
+                   shard->server->scans - scans);
+        scans = shard->server->scans;
         work = shard->server->work;
         lead->server_commits = a_second(shard->metrics->commits->value - commits, period);
         commits = shard->metrics->commits->value;

@@ -2,6 +2,7 @@
  * share one data table in each zone, and each has only its own newest rows in memory. */
 #include <sys/param.h>
 
+#include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "server/lanes.h"
 
@@ -92,6 +93,7 @@ struct base_status txn__recent_answer(struct txn__lead *lead, const request_t *r
                                     .timestamp = scan->timestamp,
                                     .range = scan };
     BASE_TRY(txn__read_begin(lead, &reading, deadline));
+    reply->crowded = ch_thread_is_crowded(lead->env);
     const struct txn__zone *zone = txn__shard_zone(lead->shard);
     bool waits = request->want == TXN__WANT(WRITTEN) || request->want == TXN__WANT(LOGGED);
     if (!zone || !zone->complete)
@@ -171,6 +173,8 @@ struct base_status txn__recent_ask(struct txn__lane *lane, const scan_t *scan,
     questions[0].reply = TXN__MESSAGE(arena, RecentReply, recent_reply);
     BASE_TRY(txn__recent_answer(lane->lead, questions[0].request, false, deadline, arena,
                                 questions[0].reply));
+    if (brief && !scan->own)
+        txn__round_note_load(lane, questions, count);
     join(questions, count, scan->descending, arena, recent);
     if (recent->applied && !scan->own && lane->applied_to < scan->timestamp) {
         lane->applied_from = recent->since;

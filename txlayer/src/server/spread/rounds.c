@@ -74,11 +74,14 @@ static CH_WAITS struct base_status send_round(void *self, struct ch_combined_mes
         request->requests = requests;
         request->n_requests = round->count;
     }
-    ch_time until = MIN(round->options.deadline, ch_in(shard->env, ROUND_MS * CH_MS));
+    /* While an owner is crowded, every round is slow, and asking alone would add to its work. */
+    ch_time until = ch_now(shard->env) < lane->crowded_until
+                        ? round->options.deadline
+                        : MIN(round->options.deadline, ch_in(shard->env, ROUND_MS * CH_MS));
     const struct txn__asking asking = { shard->client, lane->name, TXN__METHOD(RECENT_MANY),
                                         true,          until,      arena };
     if (base_status_drop(txn__ask(&asking, calls, count)) != BASE_OK && !ch_cancelled() &&
-        until < round->options.deadline)
+        ch_now(shard->env) < round->options.deadline)
         lane->alone_until = ch_in(shard->env, ALONE_MS * CH_MS);
     for (size_t i = 0; i < round->count; i++) {
         round->results[i] = answers_to(i, calls, count, arena);
@@ -104,6 +107,15 @@ bool txn__round_ask(struct txn__lane *lane, struct txn__question *questions, siz
     for (size_t i = 0; i < count; i++)
         questions[i].reply = ((const many_reply *)call.result)->replies[i];
     return true;
+}
+
+void txn__round_note_load(struct txn__lane *lane, const struct txn__question *answered,
+                          size_t count)
+{
+    lane->crowded_until = 0;
+    for (size_t i = 0; i < count; i++)
+        if (((const Strata__Txlayer__V1__RecentReply *)answered[i].reply)->crowded)
+            lane->crowded_until = ch_in(lane->lead->env, CH_CROWDED_SILENCE_MS * CH_MS);
 }
 
 struct base_status txn__round_answer(struct txn__lead *lead, const many_request *request,

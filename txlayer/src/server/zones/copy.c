@@ -15,6 +15,7 @@
 #include "chassis/log.h"
 #include "chassis/trouble.h"
 #include "server/lanes.h"
+#include "server/server.h"
 
 enum {
     PAGE_MS = 10000,
@@ -39,7 +40,7 @@ static CH_WAITS struct base_status next_own(struct txn__shard *shard, bool owned
                                             struct base_arena *arena, struct base_bytes *name)
 {
     struct base_bytes after = *name;
-    if (shard->index >= shard->config->shards) /* the search would pass over every database */
+    if (shard->index >= shard->server->first_shards) /* the search would pass over every database */
         *name = BASE_BYTES_EMPTY;
     else
         do

@@ -77,8 +77,10 @@ static CH_WAITS bool give_votes(struct txn__lead *lead)
         if (member.voter_old)
             return false;
         member.voter = true;
-        struct base_status status =
-            con_log_add(lead->shard->log, &member, ch_in(lead->env, GRANT_MS * CH_MS));
+        size_t old = txn__votes_succeeded(seats.at, seats.count, next);
+        struct base_status status = con_log_succeed(
+            lead->shard->log, &member, old == SIZE_MAX ? 0 : seats.members[old]->member.id,
+            ch_in(lead->env, GRANT_MS * CH_MS));
         if (base_failed(status))
             ch_info(lead->env, "%s: %s gets no vote yet: %s", lead->shard->name, member.address,
                     base_status_text(&status));

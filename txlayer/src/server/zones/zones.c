@@ -13,6 +13,9 @@
 enum {
     TEND_MS = 1000,
     SILENT_MS = 3000, /* a member that was silent for longer does not serve a zone */
+    /* The same for one that has not answered this leader yet. It is often the last leader, whose
+     * silence has caused the election, and its zone serves nothing until it is replaced. */
+    UNANSWERED_MS = 500,
 };
 
 void txn__zone_of(const char *target, char name[TXN__ZONE_NAME_MAX])
@@ -23,8 +26,9 @@ void txn__zone_of(const char *target, char name[TXN__ZONE_NAME_MAX])
 
 static bool is_there(const struct con_log_member *member)
 {
+    int64_t patience = member->match ? SILENT_MS : UNANSWERED_MS;
     return !member->member.witness &&
-           (member->self || (member->heard_ms >= 0 && member->heard_ms < SILENT_MS));
+           (member->self || (member->heard_ms >= 0 && member->heard_ms < patience));
 }
 
 /* The first zone has all there is. Others begin here in the log, and copy what was before. */
