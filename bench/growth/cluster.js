@@ -11,7 +11,7 @@ const options = require('./options');
 const { Quota } = require('./quota');
 const { say } = require('./timeline');
 
-const MACHINES = [1, 2, 3, 4, 5, 6], CLIENT_HOST = 7, PROJECT = 'bench', COMMAND_MS_MAX = 600000;
+const MACHINES = [1, 2, 3, 4, 5, 6], CLIENT_HOST = 7, PROJECT = 'bench', COMMAND_MS_MAX = 600000, COMMIT_ROWS = 20, ENDLESS_S = 1e6;
 // An agent would take its quota for the machine's size, and the jobs' reservations would not fit.
 const DECLARED_CORES = '2';
 
@@ -32,6 +32,13 @@ class GrowingCluster extends Cluster {
       ...this.enter(CLIENT_HOST), options.generator, `${this.network}.${CLIENT_HOST}:8081`, '--ca', this.ca, '--token', this.token(PROJECT),
       '--rows', options.rows, '--update-percent', options['update-percent']]);
     await retry(() => execFileSync(...this.generator({ operation: 'orders-update', calls: 1, cold: true }), { stdio: 'pipe' }));
+  }
+
+  async load() {
+    say(`loading ${options.rows} orders, and updating each`);
+    await this.generate({ operation: 'orders-load', outstanding: 4 });
+    await this.generate({ operation: 'steady-update', cold: true, outstanding: 8, calls: options.rows / COMMIT_ROWS, seconds: ENDLESS_S });
+    await this.generate({ operation: 'orders-warm', outstanding: 8 });
   }
 
   // `ip netns exec` would hide the cgroups from the agent.
@@ -126,4 +133,4 @@ class GrowingCluster extends Cluster {
   }
 }
 
-module.exports = { GrowingCluster };
+module.exports = { GrowingCluster, PROJECT };

@@ -4,18 +4,21 @@ const fs = require('fs');
 const path = require('path');
 const { parseArgs } = require('util');
 const { parseBuild } = require('../calls/cluster');
+const { LAYOUTS, LOADS } = require('./layouts');
 
-const COUNT = '[1-9]\\d*', PHASE = '(queries|growth|shrink)';
+const COUNT = '[1-9]\\d*', listOf = names => `(${names.join('|')})(,(${names.join('|')}))*`;
 // Each has its default, its form and its meaning.
 const FLAGS = {
-  phases: ['queries,growth,shrink', `${PHASE}(,${PHASE})*`, 'The phase shrink has the spike too, and needs growth.'],
+  phases: ['threads,growth,shrink', listOf(['threads', 'growth', 'shrink']), 'The phase shrink has the spike too, and needs growth.'],
+  layouts: [Object.keys(LAYOUTS).join(), listOf(Object.keys(LAYOUTS)), 'The clusters of the phase threads.'],
+  loads: [Object.keys(LOADS).join(), listOf(Object.keys(LOADS)), 'Its loads.'],
+  rounds: [5, COUNT, 'Its rounds of each load, after one that warms up.'],
+  'round-seconds': [3, COUNT, 'The length of such a round.'],
   millicores: [250, COUNT, 'The CPU quota of each machine.'],
   'period-ms': [20, COUNT, 'The period of the quota.'],
   rows: [50000, `${COUNT}00`, 'The orders in the database, a multiple of 100.'],
-  connections: [24, COUNT, 'The connections of a load.'],
-  outstanding: [32, COUNT, 'The calls in flight on each connection, at most. Queries have a quarter.'],
-  rounds: [5, COUNT, 'The rounds of queries, after two that warm the caches.'],
-  'round-seconds': [5, COUNT, 'The length of such a round.'],
+  connections: [24, COUNT, 'The connections of a load in the phases growth and shrink.'],
+  outstanding: [32, COUNT, 'The calls in flight on each connection, at most.'],
   'update-percent': [50, '\\d\\d?|100', 'The share of updates among lookups and updates.'],
   'before-seconds': [60, COUNT, 'The time at saturation on three machines.'],
   'growth-seconds': [180, COUNT, 'The time at saturation from the first join on.'],
@@ -27,7 +30,7 @@ const FLAGS = {
 };
 const USAGE = `usage: bench/growth/run [NAME=]DIR... [FLAGS]
 DIR is a build directory, or a directory of programs.
-${Object.entries(FLAGS).map(([name, [value, , meaning]]) => `  --${name} ${value}`.padEnd(34) + meaning).join('\n')}`;
+${Object.entries(FLAGS).map(([name, [value, , meaning]]) => `  --${name} ${value}  `.padEnd(34) + meaning).join('\n')}`;
 
 function parse() {
   const { values, positionals } = parseArgs({

@@ -24,7 +24,7 @@ const BENCHMARKS = {
   moves: { command: 'moves/run BUILD', small: '2 1' },
   emulator: { command: 'emulator/run BUILD 3' },
   zones: { command: 'zones/run BUILD', small: '1' },
-  growth: { command: 'growth/run BUILD --phases growth', small: '--rows 200 --before-seconds 3 --growth-seconds 20 --millicores 500' },
+  threads: { command: 'growth/run BUILD --phases threads', small: '--rows 2000 --rounds 1 --round-seconds 1' },
   faults: { command: 'failover/hosts BUILD/bin --faults kill,link,loss,disk-hang --parallel 4', small: '--hosts 1 --seconds 10' },
 };
 

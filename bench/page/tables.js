@@ -1,5 +1,6 @@
 // tables.js: the tables of the performance page. Each is made from the results of all benchmarks, by their names in benchmarks.js.
 'use strict';
+const { LAYOUTS, LOADS } = require('../growth/layouts');
 const { sum } = require('../calls/report');
 const { FAULTS } = require('../failover/faults');
 const { number, time, table } = require('./markdown');
@@ -126,16 +127,25 @@ function faults({ faults }) {
 }
 
 /** @type {Table} */
-function limits({ growth, shards, tls, vectors, tenants, moves, steady }) {
+function threads({ threads }) {
+  const cell = name => {
+    if (!threads.has(name)) return '';
+    const us = threads.median(name, 'busiest');
+    return `${time(us)} (${number(1e6 / us)})`;
+  };
+  return table(['Load, and calls in flight at each queryserver', ...Object.values(LAYOUTS).map(({ title }) => title)],
+    Object.entries(LOADS).map(([load, { title }]) => [title, ...Object.keys(LAYOUTS).map(layout => cell(`${layout}: ${load}`))]));
+}
+
+/** @type {Table} */
+function limits({ shards, tls, vectors, tenants, moves, steady }) {
   const sharded = (load, figure) => ['sharded', 'whole'].map(project => time(shards.median(`${project}: ${load} outstanding`, figure))).join(' instead of ');
   const secured = operation => number(tls.median(`Strata tls: ${operation}, 64 outstanding`, 'rate') / tls.median(`Strata plain: ${operation}, 64 outstanding`, 'rate'));
   const walk = name => ['many', 'one'].map(side => seconds(tenants.last(name, side))).join(' instead of ');
-  const slowest = name => ms(moves.median(name, 'ms')), [three, six] = ['three', 'six'].map(machines => growth.last('growth', machines));
+  const slowest = name => ms(moves.median(name, 'ms'));
   const [tasks] = steady.rounds.findLast(({ name }) => name.startsWith('Strata: poll after')).name.match(/\d+$/);
   const polled = steady.values(`Strata: poll after ${tasks}`, 'rows read');
   return table(['Limit', 'Figures'], [
-    ['One database does not grow in proportion to its machines, for [these reasons](../internals/scale.md#what-bounds-one-database).',
-      `With a quarter of a core each, three machines serve ${number(three)} lookups and updates a second. Three minutes after three more have joined, six serve ${number(six)}.`],
     ['A query without an ancestor asks every shard, and each shard writes its own log.',
       `With three shards and 64 calls in flight, a query costs ${sharded('query, 64', 'cpu')} of CPU time, and an upsert ${sharded('upsert, 64', 'cpu')}.`],
     ['A transaction over two shards needs a two-phase commit.', `A lone transfer takes ${sharded('accounts-transfer, 1', 'p50')}.`],
@@ -155,6 +165,6 @@ function limits({ growth, shards, tls, vectors, tenants, moves, steady }) {
   ]);
 }
 
-const TABLES = { reads, latency, updates, writes, million, caches, contention, neighbours, bigtable, views, emulators, zones, faults, limits };
+const TABLES = { reads, latency, updates, writes, million, caches, contention, neighbours, bigtable, views, emulators, zones, faults, threads, limits };
 
 module.exports = { TABLES, SIDES, READS, PHASES };
