@@ -24,9 +24,11 @@ static CH_WAITS void bench_start(struct bench *bench)
     bench->tables = (struct txn__tables){ .env = bench->env,
                                           .client = tab_client_new(bench->env, &options),
                                           .data_name = BASE_BYTES_LIT("i/tables/txdata") };
-    bench->config = (struct txn__config){
-        .shards = 1, .retention = 3600 * CH_S, .cache_bytes = 1 << 20, .conflict_bytes = 1 << 20
-    };
+    bench->config = (struct txn__config){ .retention = 3600 * CH_S,
+                                          .cache_bytes = 1 << 20,
+                                          .conflict_bytes = 1 << 20 };
+    bench->server.first_shards = 1;
+    bench->server.budgets = (struct txn__budgets){ 1 << 20, 1 << 20, TXN__KEPT_BYTES_MAX };
     txn__metrics_init(bench->env, &bench->metrics);
     bench->shard = (struct txn__shard){ .env = bench->env,
                                         .server = &bench->server,

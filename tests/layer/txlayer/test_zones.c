@@ -326,6 +326,8 @@ static void uneven(void *arg)
     uint64_t t;
     move_to(0);
     OK(write_here("k", "before", &t));
+    rest(5 * CH_S);
+    world_add(world); /* before the other zones have joined, it would get a vote, and keep it */
     rest(10 * CH_S);
     for (size_t i = 0; i < world->server_count; i++)
         if (world->servers[i].zone == 0)
@@ -341,5 +343,5 @@ Test(zones, the_largest_has_less_than_half_of_the_votes)
     /* Two txservers in the first zone, and one in each of the others: two votes of four would stop
      * the others when that zone is lost. */
     static const char *const extra[] = { "--shards", "1", NULL };
-    run_zones(uneven, 6, 3, 4, extra);
+    run_zones(uneven, 6, 3, 3, extra);
 }

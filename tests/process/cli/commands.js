@@ -107,6 +107,7 @@ function cluster() {
 }
 
 function entities() {
+  run('setting set statistics-every 0s'); // Statistics are entities too, and on a slow host they would be there when `check` counts.
   const cities = fs.readFileSync(`${__dirname}/../../../samples/cities.tsv`, 'utf8').split('\n');
   fs.writeFileSync(`${dir}/cities.tsv`, [cities[0], ...cities.filter((line) => line.includes('\tIN\t')).slice(0, 20)].join('\n'));
   assert.match(json('sample cities.tsv').queries[0].answer, /^Mumbai \d+, Delhi/);

@@ -93,7 +93,7 @@ Test(saturation, groups_move_only_where_that_helps)
         { "writes beside a few queries", { 0.9f, 0, 0.8f, 0.05f }, .moves_after = 6 },
         { "writes beside many queries", { 0.9f, 0, 0.7f, 0.15f }, .spare_servers = 1 },
         { "queries that wait for a core", { 0.3f, 0.6f, 0.24f, 0.05f }, .spare_servers = 1 },
-        { "few writes on a full machine", { 0.01f, 0.8f, 0.01f } },
+        { "few writes on a full machine", { 0.01f, 0.8f, 0.01f }, .shallow = true },
     };
     for (size_t i = 0; i < sizeof(scenes) / sizeof(scenes[0]); i++)
         play(txn__map_first(&arena, 0, "z"), &scenes[i]);
