@@ -14,6 +14,7 @@
 #include "clustermgr/credentials.h"
 #include "consensus/entry.h"
 #include "dialogue.h"
+#include "hosts.h"
 #include "grpc/health/v1/health.strata.h"
 #include "txlayer/recovery.h"
 
@@ -360,6 +361,25 @@ static struct base_status kind_check(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
+/* The first survivor's txserver is known from its agent's state. */
+static CH_WAITS struct base_status txserver_dirs_find(struct cli *cli,
+                                                      struct clu_recover_options *master)
+{
+    static const char below[] = "agent/tasks/txserver";
+    const char **dirs = BASE_NEW_ARRAY(&cli->arena, const char *, master->survivor_count);
+
+    for (size_t i = 1; i < master->survivor_count; i++) {
+        const char *machine = master->survivors[i];
+
+        if (cli_machine_is_here(cli, machine))
+            dirs[i] = base_arena_printf(&cli->arena, "%s/%s", cli_machine_dir(cli, machine), below);
+        else
+            BASE_TRY(cli_hosts_copy_log(cli, machine, below, &dirs[i]));
+    }
+    master->txserver_dirs = dirs;
+    return BASE_STATUS_OK;
+}
+
 struct base_status cli_recovery_logs_choose(struct cli *cli, struct cli_recovery *plan)
 {
     struct clu_remains remains;
@@ -373,6 +393,7 @@ struct base_status cli_recovery_logs_choose(struct cli *cli, struct cli_recovery
 
     clu_remains_free(&remains);
     BASE_TRY(status);
+    BASE_TRY(txserver_dirs_find(cli, &plan->master));
     plan->blocks.dry_run = true;
     BASE_TRY(blk_master_recover(cli->env, &plan->blocks, &cli->arena, &plan->report));
     plan->blocks.dry_run = false;
@@ -525,6 +546,11 @@ static CH_WAITS void shard_print(struct cli *cli, const char *dir)
         printf("    Its log is damaged: %s\n", log.damage);
 }
 
+static int by_number(const void *a, const void *b)
+{
+    return strverscmp(*(char *const *)a, *(char *const *)b);
+}
+
 /* Only the pinned task's directory counts. Any other is from a txserver that has been replaced. */
 void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan)
 {
@@ -537,10 +563,11 @@ void cli_recovery_shards_print(struct cli *cli, const struct cli_recovery *plan)
     printf("Each shard that gets no leader is founded again on the data table and a surviving log. "
            "It loses nothing up to the time of its log, here on %s:\n",
            machine);
+    if (count)
+        qsort(shards, count, sizeof(*shards), by_number);
     for (size_t i = 0; i < count; i++)
         shard_print(cli, shards[i]);
     if (cli->cell.machine_count > 3 || count == 0)
-        printf("%s shard has no log on this machine. The recovery prints its time, if "
-               "another survivor has a log.\n",
-               count ? "Any other" : "Each");
+        printf("%s on this machine. The recovery prints its time, if another survivor has a log.\n",
+               count ? "Any other shard has no log" : "No shard has a log");
 }

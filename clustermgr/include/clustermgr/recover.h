@@ -32,6 +32,10 @@ struct clu_recover_options {
      * with empty directories. NULL: all pins on the survivors stay. */
     const char *group_job;
     uint32_t group_task;
+    /* For each survivor, its agent's directory tasks/txserver, or a copy of the files INDEX.data
+     * there. A txserver that was placed after the log's end stays, because it may have replaced one
+     * that the log knows. The array and its elements may be NULL. */
+    const char *const *txserver_dirs;
 };
 
 /* The state that survives, in memory. */

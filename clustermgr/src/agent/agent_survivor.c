@@ -12,7 +12,9 @@
 #include "clustermgr/credentials.h"
 #include "strata/clustermgr/v1/survivor.strata.h"
 
-#define LOG_DIRECTORY "^(master(-[0-9]+)?|agent/tasks/blockmaster/[0-9]+/log)$"
+#define LOG_DIRECTORY "^(master(-[0-9]+)?|agent/tasks/blockmaster/[0-9]+/log|" TXSERVERS ")$"
+#define TXSERVERS "agent/tasks/txserver"
+#define PIN_FILE "^[0-9]+\\.data$" /* the only files there; the rest are the tasks' directories */
 #define LOG_FILE "^(damaged-[0-9]+/)?[A-Za-z0-9][A-Za-z0-9._-]*$"
 /* The subdirectories of a log, which consensus/recover.h describes. */
 #define DAMAGED "^damaged-[0-9]+$"
@@ -70,6 +72,9 @@ static CH_WAITS struct base_status list_log_files(void *self, struct ch_call *ca
     BASE_TRY(
         base_status_unless(ch_dir_list(agent->env, dir, arena, &names, &count), BASE_NOT_FOUND));
     for (size_t i = 0; i < count; i++) {
+        if (base_bytes_eq_str(ch_bytes_of(request->directory), TXSERVERS) &&
+            !matches(PIN_FILE, names[i]))
+            continue;
         if (matches(DAMAGED, names[i])) {
             BASE_TRY(ch_dir_list(agent->env, base_arena_printf(arena, "%s/%s", dir, names[i]),
                                  arena, &inner, &inner_count));

@@ -17,7 +17,7 @@
 /* More changes than a cluster makes in its life. 8,192 jumps still fit a double. */
 #define VERSION_JUMP (UINT64_C(1) << 40)
 
-enum { AGENT_STATE_MAX = 64 << 20 };
+enum { AGENT_STATE_MAX = 64 << 20, NUMBER_BYTES_MAX = 64 };
 
 static const char *cell_path(const struct clu_state *state, const char *rest,
                              struct base_arena *arena)
@@ -221,6 +221,44 @@ static CH_WAITS struct base_status agent_recall(struct ch_env *env,
     return BASE_STATUS_OK;
 }
 
+/* INDEX.data has the state's version at which the task was pinned to the directory. So the greatest
+ * number is that of the machine's last txserver, and tells whether the log has seen it. */
+static CH_WAITS struct base_status txserver_recall(struct ch_env *env, const char *dir,
+                                                   const char *machine, struct clu_remains *remains,
+                                                   uint64_t logged, struct base_arena *arena)
+{
+    char **names = NULL, *end;
+    size_t count = 0;
+    uint64_t last = logged;
+    uint32_t index = 0;
+
+    BASE_TRY(base_status_unless(ch_dir_list(env, dir, arena, &names, &count), BASE_NOT_FOUND));
+    for (size_t i = 0; i < count; i++) {
+        unsigned long number = strtoul(names[i], &end, 10);
+        struct base_buf text = { 0 };
+
+        if (end == names[i] || strcmp(end, ".data") != 0 || number >= CH_CHOSEN_MAX)
+            continue;
+        struct base_status status = ch_file_read_all(
+            env, base_arena_printf(arena, "%s/%s", dir, names[i]), NUMBER_BYTES_MAX, &text);
+        uint64_t data = strtoull(base_bytes_cstr(arena, base_buf_keep(arena, &text)), NULL, 10);
+
+        BASE_TRY(status);
+        index = data > last ? (uint32_t)number : index;
+        last = MAX(last, data);
+    }
+    struct clu_pin *pin = clu__pin_find(remains->state, CH_CHOSEN_JOB, index);
+
+    if (last == logged || (pin && pin->data >= last))
+        return BASE_STATUS_OK;
+    if (pin)
+        clu__pin_drop(remains->state, pin);
+    clu__pin_set(remains->state, CH_CHOSEN_JOB, index, machine, last);
+    choice_extend(remains->state, index, ch_wall_us(env), arena);
+    remains->version_seen = MAX(remains->version_seen, last);
+    return BASE_STATUS_OK;
+}
+
 /* The machine's own line names the seat whose directory is recovered. A damaged log may also lack
  * a revocation, so then the file replaces all lines. */
 static void roster_recall(struct clu_state *state, const struct clu_recover_options *options,
@@ -266,8 +304,13 @@ static CH_WAITS struct base_status remains_read(struct ch_env *env,
     BASE_TRY(entries_replay(remains, survey->stranded, survey->stranded_count, true));
     if (options->roster)
         roster_recall(state, options, remains->has_gap, &survey->arena);
-    return options->agent_dir ? agent_recall(env, options, remains, logged, &survey->arena)
-                              : BASE_STATUS_OK;
+    if (options->agent_dir)
+        BASE_TRY(agent_recall(env, options, remains, logged, &survey->arena));
+    for (size_t i = 0; options->txserver_dirs && i < options->survivor_count; i++)
+        if (options->txserver_dirs[i])
+            BASE_TRY(txserver_recall(env, options->txserver_dirs[i], options->survivors[i], remains,
+                                     logged, &survey->arena));
+    return BASE_STATUS_OK;
 }
 
 struct base_status clu_remains_read(struct ch_env *env, const struct clu_recover_options *options,

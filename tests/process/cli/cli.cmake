@@ -15,7 +15,7 @@ if(TARGET strata AND TARGET clustermaster)
     strata_check(process_cli_ballast_${kind} COMMAND ${CMAKE_CURRENT_LIST_DIR}/ballast.sh $<TARGET_FILE:strata> ${kind}
       NEEDS programs LABEL process TIMEOUT 300 SLOW)
   endforeach()
-  foreach(story local two added damage hosts)
+  foreach(story local two added replaced damage hosts)
     strata_check(process_cli_recover_${story} COMMAND ${CMAKE_CURRENT_LIST_DIR}/recover_cluster.sh $<TARGET_FILE:strata> ${story}
       NEEDS programs LABEL client SLOW TIMEOUT 600)
   endforeach()

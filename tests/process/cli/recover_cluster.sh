@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `strata recover cluster` after a failure under load: it loses only writes from the fault on and warns of them, refuses old machines, and the cluster grows again.
-#   recover_cluster.sh STRATA local|two|added|damage|hosts
+#   recover_cluster.sh STRATA local|two|added|replaced|damage|hosts
 set -uo pipefail
 here=$(dirname "$(readlink -f "$0")") strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-recover-XXXXXX")
 export STRATA_DIR=$dir/h1 XDG_CONFIG_HOME=$dir/config NODE_PATH=$here/../../clients/node_modules METADATA_SERVER_DETECTION=none
@@ -156,6 +156,28 @@ story_added() {
   up --machines 4
   soon '^shard-4 .*\(voter.*\(voter' shards
   must wait $!
+}
+
+succeeded() { [ "$("$strata" shards | grep txserver/3 | grep -cvE 'txserver/2|learner')" = 4 ]; }
+# The only surviving clustermaster never heard that its machine's txserver was replaced. Only the successor's logs have the last commits.
+story_replaced() {
+  up --machines 3
+  eventually whole
+  up --machines 4
+  for n in 1 2 3 4 5 6; do must "$strata" put Item/1 '{"n": 1}' --project p$n; done
+  must "$strata" setting set replace-after 1s
+  local lagging
+  lagging=$("$strata" ps txserver/2 | awk 'NR > 1 { print $2 }')
+  must "$strata" machine stop "$lagging" --kill
+  eventually succeeded
+  eventually "$strata" get Item/1 --project p1
+  "$strata" ps tabletserver | awk '$4 == "running" { print $3 }' | xargs kill -STOP
+  for n in 1 2 3 4 5 6; do must "$strata" put Item/1 '{"n": 2}' --project p$n; done
+  must "$strata" down --kill
+  timeout 200 "$strata" recover cluster --lost "$(printf 'm%s\n' 1 2 3 | grep -vx "$lagging" | paste -sd,)" --yes | tee "$dir/said"
+  must grep -q 'The cluster is recovered' "$dir/said"
+  must test "$(grep -c '^txserver/3 will found' "$dir/said")" = 4
+  for n in 1 2 3 4 5 6; do shows 'total: 2' gql 'SELECT SUM(n) AS total FROM Item' --project p$n; done
 }
 
 # damage DIRECTORY [SECTOR]: changes a byte in the log, by default in the middle of its sectors.
@@ -315,6 +337,7 @@ case $2 in
   local) story_local ;;
   two) story_two ;;
   added) story_added ;;
+  replaced) story_replaced ;;
   damage) story_damage ;;
   hosts) story_hosts ;;
   *) fail "there is no story $2" ;;
