@@ -1,5 +1,6 @@
 /* test_first_shards.c: all txservers agree on the number of shards on which databases begin, and
  * many shards take no more memory than four. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "calls.h"
@@ -115,4 +116,39 @@ Test(first_shards, twelve_shards_divide_the_caches_of_four)
 {
     world_on_start = note_env;
     run(budgets, 1, (const char *const[]){ "--shards=12", "--cache-bytes=256KiB", NULL });
+}
+
+static CH_WAITS size_t rows_in(size_t zone)
+{
+    return tablet_double_rows(world->zones[zone].tablet, "txdata");
+}
+
+static CH_WAITS void zone_set(size_t zone, const char *number)
+{
+    struct ch_naming *names = world_naming(world, zone);
+    char name[64];
+    snprintf(name, sizeof(name), "/%s/settings/first-shards", world->zones[zone].name);
+    OK(ch_name_set(names, name, base_bytes_str(number), CH_NAME_ANY, false, soon(), NULL));
+    ch_naming_free(names);
+}
+
+static void misfit(void *arg)
+{
+    CH_FIBER_ENTRY();
+    uint64_t at;
+    zone_set(0, "2");
+    zone_set(1, "as the other zones");
+    world_raise_level(world);
+    while (world->server_count < 3)
+        world_add(world); /* the third zone has the usual number, as one of version 1.4.0 has */
+    rest(30 * CH_S);
+    OK(put("k", "v", &at));
+    rest(30 * CH_S);
+    cr_assert(rows_in(1) > 0 && rows_in(2) == 0);
+    cr_assert(is_troubled(world_leader(world, 0), "shard-0, votes", "another number of shards"));
+}
+
+Test(first_shards, a_zone_with_another_number_takes_no_part)
+{
+    run_zones(misfit, 1, 3, 0, NULL);
 }

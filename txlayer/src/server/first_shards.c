@@ -123,3 +123,14 @@ struct base_status txn__first_shards_find(struct txn__server *server,
                                      ch_in(how->env, CALL_MS * CH_MS), NULL));
     return BASE_STATUS_OK;
 }
+
+/* A txserver of version 1.4.0 tells no number, and has the usual one unless its flag gives another.
+ * Operators who use that flag have always had to keep it equal. */
+bool txn__first_shards_agree(const struct txn__server *server, const char *target)
+{
+    char zone[TXN__ZONE_NAME_MAX];
+    txn__zone_of(target, zone);
+    return server->first_shards == TXN_FIRST_SHARDS_USUAL || server->config->shards > 0 ||
+           strcmp(zone, server->cell) == 0 ||
+           txn__plans_first_shards(&server->plans, target) == server->first_shards;
+}

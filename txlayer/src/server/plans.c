@@ -227,6 +227,12 @@ const char *txn__plans_leader(const struct txn__plans *plans, uint32_t shard, co
                                            : (int)(shard % TXN_PLAN_MEMBERS));
 }
 
+unsigned txn__plans_first_shards(const struct txn__plans *plans, const char *target)
+{
+    size_t zone = zone_of(plans, target);
+    return zone < plans->zone_count ? plans->zones[zone].first_shards : 0;
+}
+
 /* ---- for the planner ---- */
 
 bool txn__plans_can_choose(const struct txn__plans *plans)
@@ -301,6 +307,7 @@ static void run_question(void *arg)
     size_t zone = zone_of(plans, question->target);
     if (zone > 0 && zone < plans->zone_count) {
         servers_learn(&plans->zones[zone], reply->servers, ch_bytes_of(reply->tasks));
+        plans->zones[zone].first_shards = reply->first_shards ?: TXN_FIRST_SHARDS_USUAL;
         if (reply->level > plans->zones[zone].level) {
             plans->zones[zone].level = reply->level;
             changed(plans);
@@ -362,6 +369,7 @@ static void zones_learn(struct txn__plans *plans, const struct ch_zone *zones, s
     for (size_t i = 0; i < count && plans->zone_count < CON_MEMBERS_MAX; i++)
         if (zone_of(plans, zones[i].name) == plans->zone_count) {
             plans->zones[plans->zone_count].servers = plans->zones[plans->zone_count].level = 0;
+            plans->zones[plans->zone_count].first_shards = 0;
             txn__zone_of(zones[i].name, plans->zones[plans->zone_count++].name);
         }
     plans->knows_zones = true;

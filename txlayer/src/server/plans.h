@@ -13,6 +13,7 @@ struct Strata__Txlayer__V1__ListShardsReply;
 struct txn__zone_plan {
     char name[TXN__ZONE_NAME_MAX];
     unsigned servers, level;
+    unsigned first_shards;               /* 0: none of its txservers has answered yet */
     uint8_t tasks[TXN_PLAN_SERVERS_MAX]; /* of the placement's servers */
     struct txn__placement placement;
 };
@@ -54,6 +55,8 @@ void txn__plans_ask_all(struct txn__plans *plans) CH_WAITS;
 /* Asks for another zone's plan. Does nothing for this server's own zone. */
 void txn__plans_ask(struct txn__plans *plans, const char *zone) CH_WAITS;
 
+/* The number of shards on which the zone of `target` has databases begin. 0: it is not known. */
+unsigned txn__plans_first_shards(const struct txn__plans *plans, const char *target);
 /* Whether some zone shares out its members. */
 bool txn__plans_exist(const struct txn__plans *plans);
 /* The place of a txserver among its zone's members of the shard, from 0. */

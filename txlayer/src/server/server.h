@@ -54,6 +54,8 @@ extern const struct ch_service_def txn__service;
  * FAILED_PRECONDITION: the flag or the server's directory disagrees with the cluster. */
 struct base_status txn__first_shards_find(
     struct txn__server *server, const struct ch_service_start *how) CH_WAITS BASE_MUST_CHECK;
+/* Whether the zone of a member is known to have the same number. Until then it takes no part. */
+bool txn__first_shards_agree(const struct txn__server *server, const char *target);
 
 /* ---- budgets.c ---- */
 /* Divides the server's memory among its members. Call it every few seconds. */

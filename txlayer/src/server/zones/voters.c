@@ -30,7 +30,8 @@ static bool is_past_self(const struct con_log_view *view, const struct con_log_m
     return false;
 }
 
-/* `heard`: without learners that do not answer, as only the leader can tell. */
+/* `heard`: without learners that do not answer, as only the leader can tell, or that would look for
+ * databases in the wrong shards. */
 static void look(struct txn__shard *shard, struct seats *seats, bool heard)
 {
     seats->count = 0;
@@ -39,7 +40,8 @@ static void look(struct txn__shard *shard, struct seats *seats, bool heard)
         const struct con_log_member *member = &seats->view.members[i];
         bool silent = !member->self && (member->heard_ms < 0 || member->heard_ms > SILENT_MS);
         size_t at = seats->count;
-        if (is_past_self(&seats->view, member) || (heard && silent && !member->member.voter))
+        bool unfit = silent || !txn__first_shards_agree(shard->server, member->member.address);
+        if (is_past_self(&seats->view, member) || (heard && unfit && !member->member.voter))
             continue;
         txn__zone_of(member->member.address, seats->zones[at]);
         seats->at[at] = (struct txn__seat){
@@ -119,6 +121,18 @@ static CH_WAITS void let_go(struct txn__lead *lead, uint64_t decided)
     base_status_free(&status);
 }
 
+/* A member whose zone is known to have another number of shards, or NULL. */
+static const char *misfit_find(const struct txn__server *server, const struct con_log_view *view)
+{
+    for (size_t i = 0; i < view->count; i++) {
+        const char *target = view->members[i].member.address;
+        if (txn__plans_first_shards(&server->plans, target) &&
+            !txn__first_shards_agree(server, target))
+            return target;
+    }
+    return NULL;
+}
+
 /* `moving`: for how many looks a member has been waiting to leave. */
 static void report(struct txn__lead *lead, const struct seats *seats, const char *what, int *moving)
 {
@@ -126,7 +140,13 @@ static void report(struct txn__lead *lead, const struct seats *seats, const char
     while (leaves < seats->count && !seats->at[leaves].leaves)
         leaves++;
     *moving = leaves < seats->count ? *moving + 1 : 0;
-    if (*moving > LOOKS_FOR_A_MOVE)
+    const char *misfit = misfit_find(lead->shard->server, &seats->view);
+    if (misfit)
+        ch_trouble(lead->env, what,
+                   "%s has another number of shards, so its zone gets no votes and no data: remove "
+                   "that zone, and create it again with this release",
+                   misfit);
+    else if (*moving > LOOKS_FOR_A_MOVE)
         ch_trouble(lead->env, what,
                    "%s cannot leave before its zone's other members run and have caught up",
                    seats->members[leaves]->member.address);

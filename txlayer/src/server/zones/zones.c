@@ -9,6 +9,7 @@
 #include "chassis/log.h"
 #include "chassis/sim.h"
 #include "chassis/tick.h"
+#include "server/server.h"
 
 enum {
     TEND_MS = 1000,
@@ -105,7 +106,8 @@ static void tend(struct txn__lead *lead)
     for (size_t i = 0; i < view.count; i++) {
         char name[TXN__ZONE_NAME_MAX];
         txn__zone_of(view.members[i].member.address, name);
-        if (!txn__zone_find(&shard->zones, name) && !view.members[i].member.witness)
+        if (!txn__zone_find(&shard->zones, name) && !view.members[i].member.witness &&
+            txn__first_shards_agree(shard->server, view.members[i].member.address))
             zone_add(lead, name);
     }
     for (size_t i = 0; i < shard->zones.count; i++) {
