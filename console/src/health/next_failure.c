@@ -59,16 +59,16 @@ static const char *effect_of(struct verdict *v, const CONSOLE_PB(NextFailure) * 
                              const char *machine)
 {
     const console_blocks *blocks = v->seen->blocks;
-    const char *whole = v->seen->zones.count > 1 ? "this zone" : "the whole cluster";
     bool no_writes =
         blocks && console__blockservers_spare(blocks) <= 0 && has_blockserver(blocks, machine);
 
     for (size_t i = 0; i < failure->n_groups; i++)
         if (!base_bytes_starts_with(ch_bytes_of(failure->groups[i]), BASE_BYTES_LIT("shard-")))
-            return TEXT(v, "%s stops, because the %ss lose their majority", whole,
+            return TEXT(v, "cluster %s stops, because the %ss lose their majority", v->seen->cell,
                         STR(v, failure->groups[i]));
     if (no_writes)
-        return TEXT(v, "%s stops, because too few machines have a blockserver", whole);
+        return TEXT(v, "cluster %s stops, because too few machines have a blockserver",
+                    v->seen->cell);
     if (!failure->n_groups)
         return NULL;
     return TEXT(v, "Datastore stops for the databases on %s",

@@ -176,12 +176,11 @@ Test(verdict, says_what_the_next_failure_would_stop)
                      "If m1 or m2 fails, Datastore stops for the databases on shard-1.");
     groups[3] = (struct console__group){ "shard-2", 3, 2, true, machines + 2, 2 };
     groups[0] = (struct console__group){ "clustermaster", 3, 2, true, machines, 2 };
-    cr_assert_str_eq(
-        next_failures(),
-        "If m0 fails, the whole cluster stops, because the clustermasters lose their majority."
-        "If m1 fails, the whole cluster stops, because the clustermasters lose their majority."
-        "If m2 fails, Datastore stops for the databases on shard-1 and shard-2."
-        "If m3 fails, Datastore stops for the databases on shard-2.");
+    cr_assert_str_eq(next_failures(),
+                     "If m0 fails, cluster c stops, because the clustermasters lose their majority."
+                     "If m1 fails, cluster c stops, because the clustermasters lose their majority."
+                     "If m2 fails, Datastore stops for the databases on shard-1 and shard-2."
+                     "If m3 fails, Datastore stops for the databases on shard-2.");
 }
 
 Test(verdict, names_the_command_that_replaces_a_lost_master)
