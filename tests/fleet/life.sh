@@ -42,8 +42,10 @@ eventually whole
 refused 'stops only what runs on this host' on 2 "$strata" down
 writes_go_on
 
-step "the shards spread to five txservers without a command"
-for count in 4 5; do eventually shards_use $count; done
+step "a command spreads the shards to five txservers, which so light a load would not"
+"$strata" shards servers 5
+eventually shards_use 5
+"$strata" shards servers auto
 eventually whole
 writes_go_on
 
