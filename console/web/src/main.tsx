@@ -16,7 +16,6 @@ createRoot(document.getElementById('root')!).render(
     theme={{
       primaryColor: 'indigo',
       primaryShade: 8,
-      defaultRadius: 'md',
       respectReducedMotion: true,
       fontFamily: 'Inter, -apple-system, "Segoe UI", Roboto, Helvetica, Arial, sans-serif',
     }}

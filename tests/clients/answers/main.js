@@ -141,7 +141,7 @@ async function compareQuery(query, snapshot) {
   try {
     await (query.counted || query.summed ? compareAggregations : compareResults)(query, snapshot, results);
   } catch (error) {
-    throw new Error(`STRATA_SEED=${SEED}, query ${number} after ${process.uptime().toFixed(0)} s, ${snapshot.name}: ${JSON.stringify(query)}\n${error.message}`);
+    throw new Error(`STRATA_SEED=${SEED}, query ${number} after ${process.uptime().toFixed(0)} s, ${snapshot.name}: ${JSON.stringify(query)}\n${error.message}`, { cause: error });
   }
   if (!results.length || (all.length < LARGE && !query.isRare)) return;
   const joinAggregation = query.shape.includes('join') && (query.counted || query.summed) && 'an aggregation over a join';

@@ -1,6 +1,6 @@
 // Lines over time, by uPlot. The legend has the values under the pointer, or else the latest.
 import { useComputedColorScheme } from '@mantine/core';
-import { useElementSize } from '@mantine/hooks';
+import { useElementSize, useMergedRef } from '@mantine/hooks';
 import { useEffect, useRef, useState } from 'react';
 import uPlot from 'uplot';
 import { Link } from 'wouter';
@@ -69,6 +69,7 @@ function lonePoints(plot: uPlot, series: number) {
 export function Chart(props: Props) {
   const { times, lines, format, height } = props;
   const { ref, width } = useElementSize();
+  const frame = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(null);
   const [at, setAt] = useState<number | null>(null);
   const theme = useComputedColorScheme();
@@ -77,14 +78,14 @@ export function Chart(props: Props) {
   useEffect(() => {
     if (!width) return;
     const hooks = { setCursor: [({ cursor }: uPlot) => setAt(cursor.idx ?? null)] };
-    const made = (plot.current = new uPlot({ ...optionsOf(props, width), hooks }, data, ref.current));
+    const made = (plot.current = new uPlot({ ...optionsOf(props, width), hooks }, data, frame.current!));
     return () => made.destroy();
   }, [width, theme, lines.length, format(1)]);
   useEffect(() => plot.current?.setData(data), [lines]);
 
   return (
     <div>
-      <div ref={ref} style={{ height, overflow: 'hidden' }} aria-hidden />
+      <div ref={useMergedRef(ref, frame)} style={{ height, overflow: 'hidden' }} aria-hidden />
       <div className="legend">
         {lines.map(({ name, href, values }, i) => (
           <Link key={i} href={href}>
