@@ -1,7 +1,7 @@
 // Google's unmodified Bigtable client makes, lists and restores backups, and reads a change stream.
 const crypto = require('crypto');
 const { Bigtable, v2 } = require('@google-cloud/bigtable');
-const protos = require('@google-cloud/bigtable/build/protos/protos');
+const protos = require('@google-cloud/bigtable-api/build/protos/protos');
 const { assert, check, refuses, script, strataSync } = require('./check');
 
 const bigtable = new Bigtable({ projectId: 'copies', metricsEnabled: false });
