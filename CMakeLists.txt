@@ -1,5 +1,5 @@
 # Strata: a layered storage service. See README.md; the layers and who may use whom: tools/layers.txt.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "")
 endif()

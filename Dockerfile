@@ -3,14 +3,21 @@
 #   docker build -t strata --target machine .   one machine of a cluster
 # The file has no BuildKit syntax, because Testcontainers builds with Docker's older builder.
 ARG BASE=debian:bookworm-slim
+ARG MICROMAMBA=mambaorg/micromamba:2
+
+FROM $MICROMAMBA AS micromamba
 
 FROM $BASE AS build
 WORKDIR /src
-COPY tools/need tools/packages.txt tools/
-RUN apt-get update && tools/need --list build node package | DEBIAN_FRONTEND=noninteractive \
-      xargs apt-get install -y --no-install-recommends ca-certificates git
-# Behind a proxy with a CA of its own, this names a file with that CA for npm.
+RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends ca-certificates git
+# Behind a proxy with a CA of its own, this names a file with that CA for micromamba and npm.
 ARG NODE_EXTRA_CA_CERTS
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+COPY tools/toolchain tools/
+RUN MAMBA_SSL_VERIFY=${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt} tools/toolchain /opt/toolchain
+ENV PATH=/opt/toolchain/bin:$PATH
+COPY tools/need tools/packages.txt tools/
+RUN tools/need build node package
 COPY console/web/package.json console/web/package-lock.json console/web/.npmrc console/web/
 RUN cd console/web && npm ci --omit dev && cp package-lock.json node_modules/installed.json
 COPY . .

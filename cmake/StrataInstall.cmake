@@ -3,7 +3,7 @@
 #   shared    the files that a host has once: the link to the command, the manual, the sample data.
 # It is a script, and no list of install() rules, because it asks the built command for the version,
 # the man page and the completions. STRATA_BIN is the directory of the built binaries.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 get_filename_component(repo "${CMAKE_CURRENT_LIST_DIR}" DIRECTORY)
 get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
 

@@ -1,7 +1,16 @@
 # Compiler settings and the libraries every layer stands on. Assertions stay on in every build type.
-set(CMAKE_C_STANDARD 11)
+set(oldest_GNU 16)
+set(oldest_Clang 22) # The fuzzers and the cross build for arm64 use clang.
+foreach(language C CXX)
+  if(CMAKE_${language}_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_${language}_COMPILER_ID}}")
+    message(FATAL_ERROR "${CMAKE_${language}_COMPILER} has version ${CMAKE_${language}_COMPILER_VERSION}, and Strata needs "
+                        "${oldest_${CMAKE_${language}_COMPILER_ID}} or later. Delete ${CMAKE_BINARY_DIR} when you have a newer compiler.")
+  endif()
+  set(CMAKE_${language}_STANDARD 23)
+  set(CMAKE_${language}_STANDARD_REQUIRED ON)
+endforeach()
 set(CMAKE_C_EXTENSIONS ON)
-set(CMAKE_CXX_STANDARD 17)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # No file uses C++ modules, and ccache cannot cache the scan.
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 foreach(language C CXX)
   set(CMAKE_${language}_FLAGS_RELEASE "-O2 -g")
@@ -28,9 +37,10 @@ add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LAN
                     $<$<COMPILE_LANGUAGE:C>:-Wvla>)
 # gcc guesses at what snprintf's arguments may be; every truncation here is meant or bounded.
 add_compile_options($<$<C_COMPILER_ID:GNU>:-Wno-format-truncation> $<$<C_COMPILER_ID:GNU>:-Wno-restrict>)
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
-  add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wno-unterminated-string-initialization>) # The magic numbers of formats have no NUL.
-endif()
+add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wno-unterminated-string-initialization>) # The magic numbers of formats have no NUL.
+add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-cpp>) # Debian 12's Abseil includes <ciso646>, which warns since C++20.
+# The code expects an initializer to clear all of a union. By default, gcc clears only the member that is initialized.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 if(CMAKE_C_COMPILER_ID MATCHES Clang)
   add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wthread-safety>)
   # It warns of deprecated fields in generated initializers, and of long texts in tables.

@@ -3,10 +3,8 @@
 # A directory that is named after no layer has tests of the whole cluster, unless its declaration sets STRATA_TESTED_LAYER.
 set_property(DIRECTORY PROPERTY TEST_INCLUDE_FILES)
 find_program(MOLD mold) # links the hundreds of test programs several times as fast as ld
-if(MOLD AND CMAKE_CROSSCOMPILING) # A cross compiler looks for ld.mold only among its own tools.
-  add_link_options(-B/usr/libexec/mold)
-elseif(MOLD)
-  add_link_options(-fuse-ld=mold)
+if(MOLD)
+  set(CMAKE_LINKER_TYPE MOLD)
 endif()
 file(GLOB declarations CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cmake ${CMAKE_CURRENT_SOURCE_DIR}/*/*/*.cmake)
 foreach(declaration IN LISTS declarations)

@@ -24,6 +24,13 @@ jobs:
         with:
           fetch-depth: 0 # The linters and the upgrade test need older commits.
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Install GCC, CMake and Node.js
+        run: |
+          tools/toolchain /opt/toolchain
+          echo /opt/toolchain/bin >>"$GITHUB_PATH"
       - name: Store and query the sample
         run: ./dev run && ./dev down
         env:

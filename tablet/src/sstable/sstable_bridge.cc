@@ -72,7 +72,8 @@ class ShortSeparators : public leveldb::Comparator
         if (alone)
             last->push_back(0);
         else if (end - differs > 1) // a separator must be less than `next`
-            last->assign(next.data(), differs + 1);
+            // assign() would need a newer libstdc++ than that of Debian 12.
+            *last = std::string(next.data(), differs + 1);
     }
     void FindShortSuccessor(std::string *key) const override
     {

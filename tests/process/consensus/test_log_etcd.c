@@ -211,7 +211,7 @@ static int full(struct ch_env *env, void *arg)
     return 0;
 }
 
-static int unreachable(struct ch_env *env, void *arg)
+static int out_of_reach(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct member a;
@@ -248,4 +248,4 @@ static int unreachable(struct ch_env *env, void *arg)
 ETCD_TEST(leader_and_standby, etcd_setup)
 ETCD_TEST(snapshots, etcd_setup)
 ETCD_TEST(full, etcd_setup_small)
-ETCD_TEST(unreachable, etcd_setup)
+ETCD_TEST(out_of_reach, etcd_setup)

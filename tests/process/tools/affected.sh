@@ -11,7 +11,7 @@ echo 'int main(void) { return 0; } /* It reads guide.md. */' >tests/reader.c
 echo 'int main(void) { return 0; }' >tests/undeclared.c
 touch guide.md other.md data.bin tests/story.sh tests/check.sh
 cat >CMakeLists.txt <<TXT
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small C)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY \${CMAKE_BINARY_DIR}/bin)
 enable_testing()

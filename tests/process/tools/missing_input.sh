@@ -25,6 +25,6 @@ refuses 'above 0' tools/soak build/dev 0
 mkdir bin tablet
 touch tablet/code.c
 git add tablet
-printf '#!/bin/sh\nexit 1\n' >bin/clang
-chmod +x bin/clang
+printf '#!/bin/sh\nexit 1\n' >bin/clang-22
+chmod +x bin/clang-22
 refuses 'could not analyze' env PATH="$PWD/bin:$PATH" tools/check-waits

@@ -25,6 +25,7 @@ a-library  one   library  strata-library
 a-luxury   one?  command  strata-luxury
 a-shell    one   command  bash 3
 a-module   new   module   strata-module 2
+a-compiler old   command  cc 16
 another    two   command  strata-other
 TABLE
 tool() { printf '#!/bin/sh\necho "tool %s"\n' "$2" >"own/$1" && chmod +x "own/$1"; }
@@ -42,6 +43,9 @@ refuses "too old: $PWD/own/strata-old has version 3.9.1, and Strata needs 3.10 o
 output=$(tools/need 'one?' 2>&1) || fail "an optional tool may be old"
 [[ $output =~ 'too old' ]] || fail "an optional tool is too old in silence"
 refuses "too old: $PWD/own/strata-module.pc has version 1, and Strata needs 2 or later" tools/need new
+tool strata-cc 12.2.0
+refuses "too old: $PWD/own/strata-cc has version 12.2.0" env CC=strata-cc tools/need old
+[[ $output =~ tools/toolchain ]] || fail "it does not say where a newer compiler comes from: $output"
 tool strata-old 3.10.0
 tools/need one 'two?' || fail "only optional things are missing"
 refuses 'strata-other' tools/need one two

@@ -148,5 +148,5 @@ Test(server_check, a_server_needs_a_key_of_the_roster, .timeout = 120)
     echo_run_real(servers);
     ch_credential_free(&authority);
     snprintf(command, sizeof(command), "rm -r %s", root);
-    cr_expect_eq(system(command), 0);
+    cr_expect_eq(system(command), 0); // NOLINT(bugprone-command-processor): the path is ours
 }
