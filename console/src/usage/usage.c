@@ -6,8 +6,9 @@
 
 enum { DAY_S = 86400, ACCOUNTS_MAX = 100000, PATIENCE_S = 30 };
 
-__asm__(".pushsection .rodata\nshipped_prices: .incbin \"" PRICES "\"\n.byte 0\n.popsection");
-extern const char shipped_prices[] __attribute__((visibility("hidden")));
+static const char shipped_prices[] = {
+#embed "../../prices.json" suffix(, 0)
+};
 
 struct base_status console_prices_text(struct console_cell *cell, struct base_arena *arena,
                                        struct base_bytes *text)
