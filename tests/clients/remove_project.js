@@ -6,10 +6,10 @@ const os = require('os');
 const path = require('path');
 const { assert, check, script } = require('./check');
 const { shellIn } = require('./session');
+const { byAddress } = require('./tls');
 
 const home = fs.mkdtempSync(`${os.tmpdir()}/strata-remove-`), host = `127.78.${crypto.randomInt(250)}.${crypto.randomInt(1, 250)}`;
-// Node warns of TLS to an IP address, where the page has a name.
-const env = { PATH: `${path.dirname(path.resolve(process.argv[2]))}:${process.env.PATH}`, STRATA_DIR: `${home}/cluster`, NODE_NO_WARNINGS: '1' };
+const env = { PATH: `${path.dirname(path.resolve(process.argv[2]))}:${process.env.PATH}`, STRATA_DIR: `${home}/cluster` };
 const shell = shellIn(home, home, { env, varying: /^strata (credentials|table) / });
 const run = command => {
   const { status, stdout } = shell.run(command);
@@ -55,7 +55,7 @@ async function prepare() {
   Object.assign(process.env, { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: `${env.STRATA_DIR}/credentials/cell.pem`, METADATA_SERVER_DETECTION: 'none' });
   const { Bigtable, v2 } = require('@google-cloud/bigtable'), { Datastore } = require('@google-cloud/datastore');
   const keyFilename = `${home}/all.json`, port = portOf('bigtable');
-  const { options } = new Bigtable({ projectId: 'shop', apiEndpoint: `${host}:${port}`, sslCreds: undefined, metricsEnabled: false, keyFilename });
+  const { options } = new Bigtable({ projectId: 'shop', apiEndpoint: `${host}:${port}`, sslCreds: undefined, metricsEnabled: false, keyFilename, ...byAddress(host) });
   const clients = {
     instances: new v2.BigtableInstanceAdminClient(options.BigtableInstanceAdminClient),
     tables: new v2.BigtableTableAdminClient(options.BigtableTableAdminClient),
@@ -72,7 +72,7 @@ async function prepare() {
       strata backup history on --database projects/${project}/databases/archive
       strata quota set ${project} --stored-bytes 100GiB`);
     await fill(project, clients);
-    await done(new Datastore({ projectId: project, apiEndpoint: `${host}:${portOf('datastore')}`, keyFilename }).export({ bucket: 'vault' }));
+    await done(new Datastore({ projectId: project, apiEndpoint: `${host}:${portOf('datastore')}`, keyFilename, ...byAddress(host) }).export({ bucket: 'vault' }));
   }
   return { port, counts: project => countsOf(project, clients) };
 }
@@ -84,8 +84,10 @@ script(async () => {
     const before = wiki(), exported = project => fs.existsSync(`${env.STRATA_DIR}/exports/project-${project}`);
     assert(exported('shop'), 'the export is not where the page says');
 
+    // The page has a name where this test has an address.
     await shell.follow('operate/remove-project.md',
-      page => page.replaceAll('/var/lib/strata', env.STRATA_DIR).replace('db.example.com:8086', `${host}:${port}`));
+      page => page.replaceAll('/var/lib/strata', env.STRATA_DIR).replace('db.example.com:8086', `${host}:${port}`)
+        .replace('apiEndpoint, sslCreds', `apiEndpoint, ...${JSON.stringify(byAddress(host))}, sslCreds`));
     await check('the project has no database, instance, view, table backup or export', async () => {
       assert.match(run('strata database list --project shop 2>/dev/null'), /^DATABASE.*\n$/);
       assert.deepStrictEqual(await counts('shop'), [0, 0, 0, 0]);

@@ -6,10 +6,13 @@
 const crypto = require('crypto');
 const fs = require('fs');
 const { Datastore } = require('@google-cloud/datastore');
+const { byAddress } = require('../clients/tls');
 
 const [verb, file, ...hosts] = process.argv.slice(2);
 const WRITERS = 3, PAUSE_MS = 100, ROUNDS = 20;
-const doors = hosts.map(host => new Datastore({ servicePath: host, port: 8081, projectId: 'shop', 'grpc.max_reconnect_backoff_ms': 1000 }));
+const doors = hosts.map(host => new Datastore({
+  servicePath: host, port: 8081, projectId: 'shop', 'grpc.max_reconnect_backoff_ms': 1000, ...byAddress(host),
+}));
 const textOf = name => crypto.createHash('sha512').update(name).digest('hex').repeat(8);
 const pause = ms => new Promise(done => setTimeout(done, ms));
 const once = timeout => ({ timeout, retry: { retryCodes: [] } });

@@ -54,7 +54,7 @@ async function main() {
     assert.doesNotMatch(page.url(), /secret/);
   });
   await check('an administrator on another computer gets every page, and may act', async () => {
-    const pages = { health: 'Cluster prod is', map: 'p99', 'tasks/txserver/0': 'txserver listens', 'traces?job=queryserver': 'Datastore/Commit', 'performance/heat': 'Keys over time',
+    const pages = { health: 'Cluster prod is', map: 'p99', 'tasks/txserver/0': 'zone prod takes part', 'traces?job=queryserver': 'Datastore/Commit', 'performance/heat': 'Keys over time',
       data: 'buy milk', 'data/tables': 'tabletserver/', usage: 'Writes', operations: 'in use', queries: 'SELECT * FROM' };
     for (const [route, text] of Object.entries(pages)) {
       await visit(page, `/${route}`);

@@ -5,6 +5,7 @@ const http2 = require('http2');
 const { Bigtable } = require('@google-cloud/bigtable');
 const { Datastore } = require('@google-cloud/datastore');
 const { assert, check, refuses } = require('../check');
+const { byAddress } = require('../tls');
 const c = require('./cell');
 
 const { shop, rival } = c, tables = { parent: 'projects/shop/instances/main' };
@@ -29,7 +30,7 @@ module.exports = async () => {
   await c.until(() => atBothDoors(reader, 'fulfilled'));
 
   await check("Google's Datastore client works with a key file, at port 443", async () => {
-    const datastore = new Datastore({ apiEndpoint: c.host, keyFilename: shop.file }), key = datastore.key(['Door', 'a']);
+    const datastore = new Datastore({ apiEndpoint: c.host, keyFilename: shop.file, ...byAddress(c.host) }), key = datastore.key(['Door', 'a']);
     await datastore.save({ key, data: { n: 1 } });
     assert.strictEqual((await datastore.get(key))[0].n, 1);
   });
@@ -38,7 +39,7 @@ module.exports = async () => {
     c.strata('index', 'list', '--project', 'shop');
   });
   await check("Google's Bigtable client works with a key file", async () => {
-    const bigtable = new Bigtable({ apiEndpoint: `${c.host}:${c.ports.bigtable}`, keyFilename: shop.file, projectId: 'shop', sslCreds: undefined, metricsEnabled: false });
+    const bigtable = new Bigtable({ apiEndpoint: `${c.host}:${c.ports.bigtable}`, keyFilename: shop.file, projectId: 'shop', sslCreds: undefined, metricsEnabled: false, ...byAddress(c.host) });
     const [table] = await bigtable.instance('main').createTable('t', { families: ['f'] });
     await table.insert({ key: 'a', data: { f: { n: 'one' } } });
     assert.strictEqual((await table.getRows())[0][0].data.f.n[0].value, 'one');

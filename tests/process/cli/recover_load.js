@@ -8,10 +8,12 @@ const fs = require('fs');
 const { setTimeout: pause } = require('timers/promises');
 const { Bigtable } = require('@google-cloud/bigtable');
 const { Datastore } = require('@google-cloud/datastore');
+const { byAddress } = require('../../clients/tls');
 
 const [verb, log, said, fault = Infinity] = process.argv.slice(2), { DATASTORE, BIGTABLE } = process.env;
-const datastore = new Datastore({ projectId: 'shop', ...DATASTORE && { apiEndpoint: DATASTORE } });
-const table = new Bigtable({ projectId: 'shop', metricsEnabled: false, ...BIGTABLE && { apiEndpoint: BIGTABLE, sslCreds: undefined } }).instance('i').table('rows');
+const at = apiEndpoint => ({ apiEndpoint, ...byAddress(apiEndpoint.split(':')[0]) });
+const datastore = new Datastore({ projectId: 'shop', ...DATASTORE && at(DATASTORE) });
+const table = new Bigtable({ projectId: 'shop', metricsEnabled: false, ...BIGTABLE && { ...at(BIGTABLE), sslCreds: undefined } }).instance('i').table('rows');
 const textOf = key => crypto.createHash('sha256').update(key).digest('hex');
 const keyOf = name => datastore.key(['Written', name]);
 const puts = {
