@@ -384,8 +384,9 @@ static void write_far_below_the_stack(void *arg)
 {
     CH_FIBER_ENTRY();
     volatile char large[CH_FIBER_STACK * 3 / 2];
-    large[0] = 1;
-    _exit(large[0]);
+    volatile size_t first = 0; /* With a constant index, clang keeps only that element. */
+    large[first] = 1;
+    _exit(large[first]);
 }
 
 /* Linux maps each new stack below the last, so the large frame ends in another fiber's stack. */
