@@ -310,6 +310,10 @@ static CH_WAITS struct base_status standard_write(struct bak__resources *r,
     text_set(request, "parent", name.parent);
     text_set(request, base_arena_printf(r->arena, "%s_id", standard->field), name.id);
     *(ProtobufCMessage **)member(request, standard->field) = wanted;
+    /* A view that does not name its rules for NULL is an older one, and must keep its own. */
+    if (resource->kind == BAK__KIND(MATERIALIZED_VIEW))
+        ((Google__Bigtable__Admin__V2__MaterializedView *)wanted)->_strata_omits_nulls_case =
+            GOOGLE__BIGTABLE__ADMIN__V2__MATERIALIZED_VIEW___STRATA_OMITS_NULLS_STRATA_OMITS_NULLS;
     if (resource->kind == BAK__KIND(INSTANCE))
         BASE_TRY(cluster_attach(r, next, (void *)request));
     struct base_status status = call(r, create, request, &reply);

@@ -19,6 +19,7 @@ struct view {
     const char *id, *text; /* `text` is for people */
     ProtobufCBinaryData query;
     bool is_protected;
+    bool keeps_nulls;    /* it is a materialized view from before feature level 7 */
     bool pending;        /* it is to be written to the target */
     bool replaces;       /* the target has another query under this id */
     const char *refusal; /* of the last try */
@@ -67,6 +68,7 @@ static CH_WAITS struct base_status materialized_list(struct copy *copy, struct c
         const PB(MaterializedView) *view = reply->materialized_views[i];
 
         view_add(copy, out, view->name, view->query, view->deletion_protection);
+        out->all[out->n_all - 1].keeps_nulls = !side->is_google && !view->strata_omits_nulls;
     }
     *token = reply->next_page_token;
     return BASE_STATUS_OK;
@@ -97,6 +99,12 @@ static CH_WAITS struct base_status materialized_write(struct copy *copy, const s
     void *reply;
 
     wanted.query = view->query;
+    /* For a view from Google the target chooses, so that it may be a cluster at level 6. */
+    if (!copy->source.is_google && !copy->target.is_google) {
+        wanted._strata_omits_nulls_case =
+            NAME(MATERIALIZED_VIEW___STRATA_OMITS_NULLS_STRATA_OMITS_NULLS);
+        wanted.strata_omits_nulls = !view->keeps_nulls;
+    }
     create.parent = ch_data_str(copy_bigtable_instance(copy));
     create.materialized_view_id = ch_data_str(view->id);
     create.materialized_view = &wanted;
@@ -212,7 +220,15 @@ static void view_compare(struct copy *copy, const struct kind *kind, struct view
     if (view->is_protected)
         copy_omit(copy, base_arena_printf(&copy->pass, "the deletion protection of %s", view->text),
                   "does not carry over");
-    if (present && base_bytes_eq(ch_bytes_of(present->query), ch_bytes_of(view->query)))
+    bool with_google = copy->source.is_google || copy->target.is_google;
+    bool other_rules = present ? present->keeps_nulls != view->keeps_nulls
+                               : view->keeps_nulls && copy->target.is_google;
+
+    if (other_rules && with_google)
+        copy_omit(copy, base_arena_printf(&copy->pass, "the rules for NULL of %s", view->text),
+                  "do not carry over");
+    if (present && base_bytes_eq(ch_bytes_of(present->query), ch_bytes_of(view->query)) &&
+        (!other_rules || with_google))
         return;
     if (present && (kind->stored || (!copy->overwrite && !copy->complete)))
         copy_difference(copy, "differs", view->text);

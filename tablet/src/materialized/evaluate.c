@@ -60,7 +60,26 @@ static CH_WAITS void give_way(void)
 struct part {
     struct base_buf key, next_key;
     struct tab_edit value;
+    size_t bytes_max;
 };
+
+static bool has_null_key(const struct tab_mview_plan *plan, const struct sql_value *keys)
+{
+    for (size_t i = 0; i < plan->field_count; i++)
+        if (keys[plan->fields[i]].kind == SQL_NULL)
+            return true;
+    return plan->time_key != TAB_NOWHERE && keys[plan->time_key].kind == SQL_NULL;
+}
+
+/* The row's next result, after those that the view leaves out. NULL: there is none. */
+static struct sql_entry *first_result(struct tab_mview_plan *plan)
+{
+    struct sql_entry *entry;
+    while ((entry = sql_keep_first(&plan->group->keep)) && plan->omits_nulls &&
+           has_null_key(plan, entry->row.items))
+        sql_keep_remove(&plan->query->work, &plan->group->keep, entry);
+    return entry;
+}
 
 static void take_group(struct tab_mview_plan *plan, struct part *part)
 {
@@ -91,10 +110,10 @@ static void take_index_row(struct tab_mview_plan *plan, struct part *part)
                 "Two results have the same key. Add a column that tells them apart to ORDER BY");
         last_us = time_us;
         tab_mview_put_cells(plan, base_buf_bytes(&part->key),
-                            keys + entry->row.count - plan->column_count, TAB_CONTRIBUTION_MAX / 2,
+                            keys + entry->row.count - plan->column_count, part->bytes_max,
                             &part->value);
         sql_keep_remove(work, &plan->group->keep, entry);
-        entry = sql_keep_first(&plan->group->keep);
+        entry = first_result(plan);
         if (entry)
             tab_mview_row_key(plan, entry->row.items, &part->next_key);
         if (!entry || !base_bytes_eq(base_buf_bytes(&part->key), base_buf_bytes(&part->next_key)))
@@ -107,7 +126,7 @@ struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab
 {
     struct tab_mview_plan *plan = view->plan;
     struct sql_work *work = &plan->query->work;
-    struct part part = { 0 };
+    struct part part = { .bytes_max = view->long_rows ? TAB_PART_MAX : TAB_SHORT_ROW_MAX / 2 };
     base_status_drop(reset(plan)); /* a group may have been given up */
     sql_feed(plan->query, row);
     for (uint64_t effort = 0; sql_step(plan->query) == SQL_BUSY; give_way()) {
@@ -115,7 +134,7 @@ struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab
         if (effort > ROW_EFFORT_MAX)
             sql_spend(work, effort);
     }
-    for (size_t weight = 0; plan->group->keep.count && !sql_failed(work); give_way()) {
+    for (size_t weight = 0, stored = 0; first_result(plan) && !sql_failed(work); give_way()) {
         reuse_arena(work, plan->group);
         base_buf_clear(&part.value.bytes);
         (plan->grouped ? take_group : take_index_row)(plan, &part);
@@ -123,7 +142,9 @@ struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab
         base_buf_put_lenbytes(parts, base_buf_bytes(&part.value.bytes));
         weight +=
             tab_part_weight(row->key, base_buf_bytes(&part.key), base_buf_bytes(&part.value.bytes));
-        if (weight > TAB_CONTRIBUTION_MAX)
+        stored += 2 + part.key.len + (plan->grouped ? part.value.bytes.len : sizeof(uint64_t));
+        if (view->long_rows ? stored > TAB_STORED_PARTS_MAX || parts->len > TAB_PARTS_MAX
+                            : weight > TAB_SHORT_ROW_MAX)
             sql_fail(work, BASE_RESOURCE_EXHAUSTED,
                      "The row gives too many or too large results for a materialized view");
     }
@@ -176,6 +197,19 @@ void tab_mview_group_put(struct tab_mview *view, struct base_buf *totals)
         totals->len = before;
 }
 
+/* Whether the group has aggregates, and none of them has had a value. Such a group keeps its
+ * totals, because they count its rows. */
+static bool lacks_input(const struct tab_mview_plan *plan)
+{
+    bool has_aggregates = false;
+    for (size_t i = 0; i + 1 < plan->group->carried.count; i++) {
+        if (plan->selected[i] && plan->totals[i].count)
+            return false;
+        has_aggregates |= plan->selected[i];
+    }
+    return has_aggregates;
+}
+
 /* Runs the stages behind GROUP BY. NULL: HAVING leaves the group out, or the query has failed. */
 static const struct sql_value *columns_of_group(struct tab_mview_plan *plan)
 {
@@ -210,8 +244,8 @@ struct base_status tab_mview_group_show(struct tab_mview *view, struct base_byte
     BASE_TRY(of_keys.status);
     tab_mview_row_key(plan, keys, key);
     struct base_bytes row = base_buf_bytes(key);
-    const struct sql_value *columns =
-        tab_mview_group_is_empty(view) ? NULL : columns_of_group(plan);
+    bool hidden = tab_mview_group_is_empty(view) || (plan->omits_nulls && lacks_input(plan));
+    const struct sql_value *columns = hidden ? NULL : columns_of_group(plan);
     if (columns)
         tab_mview_put_cells(plan, row, columns, TAB_GROUP_MAX, &cells);
     if (sql_failed(work))

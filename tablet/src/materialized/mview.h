@@ -14,16 +14,26 @@
 #include "catalog/catalog.h"
 #include "engine/mutation.h"
 
-/* Bytes: of all writes that one row's contribution may cause, and of one group. */
-enum { TAB_CONTRIBUTION_MAX = 4 << 20, TAB_GROUP_MAX = 1 << 20 };
+/* Google's service keeps a row that gives 1 MiB of results, which may be 131,072 of them. These
+ * limits are in bytes, and leave room for that. A batch must fit into one cell, and may hold one
+ * part, twice the stored form of a contribution, and 4 MiB of other writes. */
+enum {
+    TAB_PARTS_MAX = 24 << 20,
+    TAB_PART_MAX = 14 << 20,
+    TAB_STORED_PARTS_MAX = 6 << 20, /* in which an index has fingerprints for its entries */
+    TAB_GROUP_MAX = 1 << 20,
+    /* Of all writes that a short row causes. Servers before level 7 make them in one batch. */
+    TAB_SHORT_ROW_MAX = 4 << 20,
+};
 
 struct tab_mview {
     bool grouped;                 /* otherwise it is an index */
     bool has_members;             /* some aggregate cannot always take a part out */
+    bool long_rows;               /* the caller sets this to lift TAB_SHORT_ROW_MAX */
     const struct tab_span *spans; /* no other rows contribute */
     size_t span_count;
-    /* It drops no row, and no cell that is newer than one that it passes. It may be NULL. */
-    const Google__Bigtable__V2__RowFilter *filter;
+    const Google__Bigtable__V2__RowFilter *filter; /* see sql_lasting_filter */
+    bool skips_newer; /* a cell without a value may pass it, though newer ones do not */
     struct tab_mview_plan *plan;
 };
 

@@ -158,6 +158,30 @@ static void make_index(struct tab_mview_plan *plan)
     *stage = (struct sql_stage){ STAGE_GROUP, stage->node, keys, .slot = query->slot_count };
 }
 
+static void mark_slots(struct sql_exprs exprs, bool *used)
+{
+    for (size_t i = 0; i < exprs.count; i++) {
+        if (exprs.at[i]->op == OP_SLOT)
+            used[exprs.at[i]->index] = true;
+        mark_slots(exprs.at[i]->args, used);
+    }
+}
+
+/* An aggregate that only HAVING tests has no say in whether its group lacks input. */
+static void find_selected(struct tab_mview_plan *plan)
+{
+    struct sql_query *query = plan->query;
+    bool *used = BASE_NEW_ARRAY(&query->arena, bool, query->slot_count);
+    mark_slots(outputs(plan), used);
+    for (size_t at = query->stage_count - 1; --at > plan->group_at;) {
+        const struct sql_stage *stage = query->stages[at];
+        for (size_t i = 0; stage->kind == STAGE_PROJECT && i < stage->exprs.count; i++)
+            if (used[stage->slot + i])
+                mark_slots((struct sql_exprs){ &stage->exprs.at[i], 1 }, used);
+    }
+    plan->selected = used + plan->group->slot + plan->group->exprs.count;
+}
+
 /* The count says when a group has lost its last row, and when an index gets a row twice. */
 static void add_totals(struct tab_mview_plan *plan)
 {
@@ -178,7 +202,7 @@ static void add_totals(struct tab_mview_plan *plan)
 /* ---- the read ---- */
 
 /* The maintainer must see each row, to make progress and to learn when its cells expire. So the
- * filter is made again without the conditions, and left out if it has a time range. */
+ * query's own filter, with its conditions and times, will not do. */
 static void plan_read(struct tab_mview *view)
 {
     struct sql_query *query = view->plan->query;
@@ -193,9 +217,8 @@ static void plan_read(struct tab_mview *view)
     query->work.status =
         tab_rowset_spans(scan->reads->rows, &query->arena, &spans, &view->span_count);
     view->spans = spans;
-    sql_push_down(query, (struct sql_exprs){ 0 });
-    if (scan->reads && scan->from_us <= 0 && scan->to_us == INT64_MAX)
-        view->filter = scan->reads->filter;
+    view->filter = sql_lasting_filter(query);
+    view->skips_newer = scan->to_us < INT64_MAX;
 }
 
 /* ---- a view's life ---- */
@@ -220,7 +243,9 @@ static struct base_status compile(struct tab_mview *view, struct sql_table sourc
     find_columns(plan);
     for (size_t key = 0; key < plan->group->exprs.count; key++)
         place_key(plan, key);
-    if (!plan->grouped)
+    if (plan->grouped)
+        find_selected(plan);
+    else
         make_index(plan);
     add_totals(plan);
     tab_mview_lay_out(plan);
@@ -235,6 +260,7 @@ struct base_status tab_mview_open(const Strata__Tablet__V1__MaterializedMeta *me
                                   struct tab_mview *view)
 {
     *view = parse(meta->query);
+    view->plan->omits_nulls = meta->omits_nulls;
     struct base_status status = compile(
         view, tab_sql_table_of(meta->input, ch_bytes_of(meta->source), &view->plan->query->arena));
     if (base_failed(status))

@@ -22,7 +22,9 @@ struct tab_mview_plan {
     Google__Bigtable__V2__PrepareQueryRequest request;
     struct sql_query *query;
     bool grouped, has_members;
-    size_t group_at; /* among the stages */
+    bool omits_nulls; /* as in MaterializedMeta */
+    bool *selected;   /* for each aggregate of the query, whether a column depends on it */
+    size_t group_at;  /* among the stages */
     struct sql_stage *group;
     size_t *fields, field_count; /* for each field of the row key, which key of `group` it is */
     bool raw_key;                /* the only field is the row key itself */

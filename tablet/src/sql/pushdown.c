@@ -79,6 +79,30 @@ static void add_range(struct sql_query *query, struct filters *list, size_t fami
     range->end_qualifier_open = ch_data_of(qualifiers.end);
 }
 
+static void put_literal(struct base_buf *regex, struct base_bytes text)
+{
+    for (size_t i = 0; i < text.len; i++)
+        base_buf_printf(regex, isalnum(text.data[i]) ? "%c" : "\\x%02x", text.data[i]);
+}
+
+/* Lists the qualifiers in a regular expression, unless one is a range or they are too many. */
+static void add_listed(struct base_arena *arena, struct filters *list, struct sql_ranges qualifiers)
+{
+    const struct tab_span *span = qualifiers.spans, *end = span + qualifiers.count;
+    struct base_buf regex = { 0 };
+    for (;
+         span < end && sql_span_is_point(*span) && regex.len + 4 * span->end.len < REGEX_BYTES_MAX;
+         span++) {
+        if (span > qualifiers.spans)
+            base_buf_put_u8(&regex, '|');
+        put_literal(&regex, span->start);
+    }
+    if (span == end)
+        add(arena, list, KIND(COLUMN_QUALIFIER_REGEX_FILTER))->column_qualifier_regex_filter =
+            ch_data_of(base_bytes_dup(arena, base_buf_bytes(&regex)));
+    base_buf_free(&regex);
+}
+
 /* One range around all the qualifiers, and if possible a regular expression that lists them. */
 static void add_many(struct sql_query *query, struct filters *list, size_t family,
                      struct sql_ranges qualifiers)
@@ -86,22 +110,9 @@ static void add_many(struct sql_query *query, struct filters *list, size_t famil
     struct base_arena *arena = &query->arena;
     const struct tab_span *span = qualifiers.spans, *end = span + qualifiers.count;
     struct filters both = { 0 };
-    struct base_buf regex = { 0 };
     sql_shortcut(query, "sql many columns pushed down");
     add_range(query, &both, family, (struct tab_span){ span->start, end[-1].end });
-    for (;
-         span < end && sql_span_is_point(*span) && regex.len + 4 * span->end.len < REGEX_BYTES_MAX;
-         span++) {
-        if (span > qualifiers.spans)
-            base_buf_put_u8(&regex, '|');
-        for (size_t i = 0; i < span->start.len; i++)
-            base_buf_printf(&regex, isalnum(span->start.data[i]) ? "%c" : "\\x%02x",
-                            span->start.data[i]);
-    }
-    if (span == end)
-        add(arena, &both, KIND(COLUMN_QUALIFIER_REGEX_FILTER))->column_qualifier_regex_filter =
-            ch_data_of(base_bytes_dup(arena, base_buf_bytes(&regex)));
-    base_buf_free(&regex);
+    add_listed(arena, &both, qualifiers);
     SQL_PUSH(arena, list->at, list->count, all_of(arena, both));
 }
 
@@ -117,7 +128,7 @@ static void add_values(struct base_arena *arena, struct filters *list, struct ta
     range->end_value_open = ch_data_of(span.end);
 }
 
-static void add_versions(struct sql_query *query, struct filters *list)
+static void add_times(struct sql_query *query, struct filters *list)
 {
     struct base_arena *arena = &query->arena;
     const struct sql_scan *scan = &query->scan;
@@ -129,9 +140,21 @@ static void add_versions(struct sql_query *query, struct filters *list)
         range->end_timestamp_micros = scan->to_us < INT64_MAX ? scan->to_us : 0;
         add(arena, list, KIND(TIMESTAMP_RANGE_FILTER))->timestamp_range_filter = range;
     }
-    if (scan->versions <= INT32_MAX)
-        add(arena, list, KIND(CELLS_PER_COLUMN_LIMIT_FILTER))->cells_per_column_limit_filter =
-            (int32_t)scan->versions;
+}
+
+static void add_versions(struct sql_query *query, struct filters *list)
+{
+    if (query->scan.versions <= INT32_MAX)
+        add(&query->arena, list, KIND(CELLS_PER_COLUMN_LIMIT_FILTER))
+            ->cells_per_column_limit_filter = (int32_t)query->scan.versions;
+}
+
+/* Adds the first cell that passes `chain`, without its value. */
+static void add_first_cell(struct base_arena *arena, struct filters *list, struct filters chain)
+{
+    add(arena, &chain, KIND(CELLS_PER_ROW_LIMIT_FILTER))->cells_per_row_limit_filter = 1;
+    add(arena, &chain, KIND(STRIP_VALUE_TRANSFORMER))->strip_value_transformer = true;
+    SQL_PUSH(arena, list->at, list->count, all_of(arena, chain));
 }
 
 /* ---- the columns that are used ---- */
@@ -243,7 +266,7 @@ static void add_columns(struct sql_query *query, struct filters *chain, struct u
 {
     struct base_arena *arena = &query->arena;
     size_t family_count = query->scan.table.family_count, whole = 0;
-    struct filters columns = { 0 }, families = { 0 }, first_cell = { 0 };
+    struct filters columns = { 0 }, families = { 0 };
     for (size_t i = 0; i < family_count; i++) {
         struct sql_ranges qualifiers = sql_ranges_unite(uses.qualifiers[i]);
         whole += sql_ranges_are_everything(qualifiers);
@@ -257,16 +280,57 @@ static void add_columns(struct sql_query *query, struct filters *chain, struct u
     }
     if (ch_proto_size(&any_of(arena, columns)->base) > COLUMNS_BYTES_MAX)
         columns = families;
-    if (!uses.needs_cell) {
-        add(arena, &first_cell, KIND(CELLS_PER_ROW_LIMIT_FILTER))->cells_per_row_limit_filter = 1;
-        add(arena, &first_cell, KIND(STRIP_VALUE_TRANSFORMER))->strip_value_transformer = true;
-        SQL_PUSH(arena, columns.at, columns.count, all_of(arena, first_cell));
-    }
+    if (!uses.needs_cell)
+        add_first_cell(arena, &columns, (struct filters){ 0 });
     row_filter *filter = any_of(arena, columns);
     if (whole < family_count && ch_proto_size(&filter->base) <= COLUMNS_BYTES_MAX) {
         sql_shortcut(query, "sql columns pushed down");
         SQL_PUSH(arena, chain->at, chain->count, filter);
     }
+}
+
+/* A range of columns is refused once its family is dropped, but a regular expression is not. */
+static struct filters columns_by_name(struct sql_query *query, struct uses uses, bool qualifiers)
+{
+    struct base_arena *arena = &query->arena;
+    struct filters columns = { 0 };
+    for (size_t i = 0; i < query->scan.table.family_count; i++) {
+        struct filters both = { 0 };
+        struct base_buf name = { 0 };
+        if (uses.qualifiers[i].count == 0)
+            continue;
+        put_literal(&name, query->scan.table.families[i].name);
+        add(arena, &both, KIND(FAMILY_NAME_REGEX_FILTER))->family_name_regex_filter =
+            ch_data_of(base_buf_keep(arena, &name));
+        if (qualifiers)
+            add_listed(arena, &both, uses.qualifiers[i]);
+        SQL_PUSH(arena, columns.at, columns.count, all_of(arena, both));
+    }
+    return columns;
+}
+
+const Google__Bigtable__V2__RowFilter *sql_lasting_filter(struct sql_query *query)
+{
+    struct base_arena *arena = &query->arena;
+    struct uses uses = uses_of(query, (struct sql_exprs){ 0 });
+    struct filters chain = { 0 }, times = { 0 };
+    for (size_t i = 0; i < query->scan.table.family_count; i++)
+        uses.qualifiers[i] = sql_ranges_unite(uses.qualifiers[i]);
+    struct filters columns = columns_by_name(query, uses, true);
+    if (ch_proto_size(&any_of(arena, columns)->base) > COLUMNS_BYTES_MAX)
+        columns = columns_by_name(query, uses, false);
+    add_first_cell(arena, &columns, (struct filters){ 0 });
+    /* With a time range, a row exists for the query if any of its columns has a cell in there. */
+    add_times(query, &times);
+    if (times.count)
+        add_first_cell(arena, &columns, times);
+    /* With an upper bound, the newest cells of a column are not those that the query sees. */
+    if (query->scan.to_us == INT64_MAX)
+        add_versions(query, &chain);
+    row_filter *filter = any_of(arena, columns);
+    if (ch_proto_size(&filter->base) <= 2 * COLUMNS_BYTES_MAX)
+        SQL_PUSH(arena, chain.at, chain.count, filter);
+    return all_of(arena, chain);
 }
 
 /* ---- the times that UNPACK needs ---- */
@@ -428,6 +492,7 @@ bool sql_push_down(struct sql_query *query, struct sql_exprs conditions)
     if (uses.versions < scan->versions)
         sql_shortcut(query, "sql subscript pushed down");
     scan->versions = MIN(scan->versions, uses.versions);
+    add_times(query, &chain);
     add_versions(query, &chain);
     add_columns(query, &chain, uses);
     for (size_t i = 0; i < tests.count; i++)

@@ -177,6 +177,11 @@ void sql_plan(struct sql_query *query);
 /* Narrows scan.reads, or sets it to NULL. Returns whether each row that is then read meets all
  * `conditions`. */
 bool sql_push_down(struct sql_query *query, struct sql_exprs conditions);
+/* After sql_plan: a filter for a materialized view, which passes the columns that the query names.
+ * It drops no row, ignores conditions, and stays valid when families are dropped. A cell passes
+ * only together with the newer ones of its column, except for the first cell within the query's
+ * time range, which has no value. It may be NULL. */
+const Google__Bigtable__V2__RowFilter *sql_lasting_filter(struct sql_query *query);
 
 /* ---- eval.c ---- */
 struct sql_value sql_eval(struct sql_query *query, const struct sql_expr *expr);

@@ -247,6 +247,25 @@ async function materializedViews(from, to) {
   });
 }
 
+// A stand-in knows only Google's fields, so it shows a view as 1.4.0 does.
+async function rulesForNull(from, to) {
+  for (const [id, source, groups] of [['older', await standIn(from), 2], ['newer', from, 1]]) {
+    const parent = instanceOf(id), materializedViewName = `${parent}/materializedViews/totals`;
+    await create(from, id, 'events');
+    await mutate(from, tableOf(id, 'events'), [['a', setCell('cf', 'a', 'b')], ['b', setCell('cf', 'other', 'b')]]);
+    await from.call('CreateMaterializedView',
+      { parent, materializedViewId: 'totals', materializedView: { query: "SELECT cf['a'] AS v, COUNT(*) AS n FROM events GROUP BY v" } });
+    await check(`a copy gives the ${id} view its own rules for NULL`, async () => {
+      await copier('bigtable', source, to, id).run(0);
+      const shown = () => to.call('ReadRows', { materializedViewName })
+        .then(replies => replies.flatMap(reply => reply.chunks ?? []).filter(chunk => chunk.commitRow).length, () => 0);
+      await until(async () => await shown() === groups);
+      assert.deepStrictEqual(differences(await copier('bigtable', from, to, id).run(id === 'older' ? 1 : 0, '--verify')),
+        id === 'older' ? ['differs: the materialized view totals'] : []);
+    });
+  }
+}
+
 module.exports = async (from, to) => {
   const source = await standIn(from), target = await standIn(to);
   await credentials(from, to, source);
@@ -254,6 +273,6 @@ module.exports = async (from, to) => {
   await writingToGoogle(from, to, target);
   await checking(from, to, source, target);
   await leavingOut(from, to, source);
-  await Promise.all([logicalViews(from, to, source, target), materializedViews(from, to)]);
+  await Promise.all([logicalViews(from, to, source, target), materializedViews(from, to), rulesForNull(from, to)]);
   await check('no quota was exceeded, and each call named its resource', () => assert.deepStrictEqual([...source.broken, ...target.broken], []));
 };

@@ -6,6 +6,7 @@ const fs = require('fs');
 const { setTimeout: sleep } = require('timers/promises');
 const { assert, check, finish } = require('../check');
 const { OLD, versionOf, commandBy, expect, strata, upgrade, until, allRun, underLoad, loadBegin, loadEnd } = require('./cell');
+const views = require('./views');
 
 const { NEW_STRATA, NEW_PACKAGE } = process.env, NEW = versionOf(NEW_STRATA);
 
@@ -84,8 +85,11 @@ async function releaseHarmsNoCluster() {
   }
 }
 
+const withViews = (what, step) => OLD.startsWith('1.4.') && check(what, step);
+
 async function main() {
   if (MARKS_RESTORES) await restoreInterrupt();
+  await withViews(`${OLD} creates and backs up materialized views`, views.byRelease);
   await loadBegin();
   await underLoad(`the command of ${OLD} upgrades its cell`, async () => {
     await expect(false, /finish keeps it/, upgrade(NEW_PACKAGE));
@@ -93,10 +97,12 @@ async function main() {
   });
   commandBy(NEW_STRATA);
   if (OLD.startsWith('1.4.')) await check(`before the finish, ${OLD} frees chunks beside today's backups`, releaseFreesChunks);
+  await withViews('before the finish, old and new views keep NULLs', views.beforeRollback);
   await underLoad("today's command takes it back", async () => {
     await strata(...upgrade('back'));
     allRun(OLD);
   });
+  await withViews(`${OLD} keeps both up to date`, views.afterRollback);
   if (OLD.startsWith('1.2.')) await check('a new command says what it needs', async () => { await expect(true, /needs a newer cluster/, ['table', 'deleted']); });
   await underLoad('and forward for good', async () => {
     await strata(...upgrade(NEW_PACKAGE));
@@ -104,6 +110,7 @@ async function main() {
     await until('all know the level', async () => (await strata('upgrade', 'status')).match(/ \d+ of \d+ /g).every(text => text === ` ${level} of ${level} `));
     allRun(NEW);
   });
+  await withViews('only views of the new level leave NULLs out, also after a restore', views.afterFinish);
   if (MARKS_RESTORES) await check(`today's command finishes a restore that ${OLD} began`, restoreFinish);
   if (OLD.startsWith('1.4.')) {
     await check(`the command of ${OLD} harms no backup of the new level`, releaseHarmsNoBackup);

@@ -7,6 +7,8 @@
 #include "views.h"
 
 #define INVALID(...) base_status_make(BASE_INVALID_ARGUMENT, __VA_ARGS__)
+#define HAS_RULE \
+    GOOGLE__BIGTABLE__ADMIN__V2__MATERIALIZED_VIEW___STRATA_OMITS_NULLS_STRATA_OMITS_NULLS
 
 enum { VIEW_ID_MAX = 128, MVIEWS_MAX = 50 }; /* of an instance */
 
@@ -38,6 +40,10 @@ static shown_view *show(const table_meta *view, struct base_arena *arena)
     shown->name = view->name;
     shown->query = view->materialized->query;
     shown->deletion_protection = view->deletion_protection;
+    if (view->materialized->omits_nulls) {
+        shown->_strata_omits_nulls_case = HAS_RULE;
+        shown->strata_omits_nulls = true;
+    }
     TAB_SET_ETAG(shown, arena);
     return shown;
 }
@@ -93,6 +99,16 @@ static CH_WAITS struct base_status define(struct tab_admin *admin, table_meta *v
     return BASE_STATUS_OK;
 }
 
+/* Servers before level 7 would maintain the view by the other rules. */
+static struct base_status choose_rules(struct ch_env *env, const shown_view *wanted,
+                                       Strata__Tablet__V1__MaterializedMeta *meta)
+{
+    meta->omits_nulls =
+        wanted->_strata_omits_nulls_case ? wanted->strata_omits_nulls : ch_cell_level(env) >= 7;
+    return meta->omits_nulls ? ch_level_needed(env, 7, "A view with Google's rules for NULL")
+                             : BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status create_view(struct tab_admin *admin, const void *message,
                                                void **reply)
 {
@@ -111,6 +127,7 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
     view.deletion_protection = request->materialized_view->deletion_protection;
     BASE_TRY(base_status_wrap(define(admin, &view, request->materialized_view->query),
                               "Error in field 'query' "));
+    BASE_TRY(choose_rules(admin->master->env, request->materialized_view, view.materialized));
     BASE_TRY(check_room(admin, name));
     BASE_TRY(tab_set_cluster(admin, &view));
     metadata.original_request = (void *)request;

@@ -69,8 +69,10 @@ void tab_changes_apply(struct tab_tablet *tablet, struct base_bytes key, struct 
 {
     struct tab_key change;
     BASE_ASSERT(tab_change_parse(key, &change));
-    if (!base_bytes_eq(change.row, TAB_CHANGES_END)) /* which is the empty row of a mark */
+    if (!base_bytes_eq(change.row, TAB_CHANGES_END)) { /* which is the empty row of a mark */
         tab_memtable_put(tablet->view->memtables[0], key, value);
+        tablet->rows_changed_us = MAX(tablet->rows_changed_us, change.timestamp_us);
+    }
     tablet->changes_us = MAX(tablet->changes_us, change.timestamp_us);
     ch_cond_broadcast(&tablet->changed);
 }

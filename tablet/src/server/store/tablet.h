@@ -157,6 +157,7 @@ struct tab_tablet {
     struct tab_view *view;
     uint64_t next_seq, applied_seq, flushed_seq;
     int64_t stamped_us, changes_us;        /* of the last change that was queued, and applied */
+    int64_t rows_changed_us;               /* only marks have been applied after this time */
     uint32_t inside;                       /* writers and range deletions */
     uint32_t inside_alone, inside_several; /* of those writers: see invariant 7 */
     bool paused;

@@ -45,6 +45,7 @@ struct tab_tablet *tab_tablet_open(struct tab_store *store,
                                    .view = view,
                                    .schema = tab_schema_ref(schema),
                                    .changes_us = meta->changes_us,
+                                   .rows_changed_us = meta->changes_us,
                                    .flushed_seq = meta->flushed_seq,
                                    .applied_seq = meta->flushed_seq,
                                    .next_seq = meta->flushed_seq + 1 };

@@ -30,9 +30,10 @@ static struct base_bytes key_of(struct tab_maintainer *m, enum tab_state_row kin
     return tab_state_key(&m->state.arena, kind, id, BASE_BYTES_EMPTY);
 }
 
+/* The record of a long row alone could fill a batch, and would make each of its groups stale. */
 static bool is_full(const struct tab_maintainer *m)
 {
-    return tab_batch_bytes(&m->state) > 2 * m->bytes_max;
+    return tab_batch_bytes(&m->state) - m->state.last_record_bytes > 2 * m->bytes_max;
 }
 
 /* ---- writing the query's present group ---- */

@@ -26,7 +26,6 @@ enum {
     BEHIND_S = 10,
     IDLE_S = 3 * TAB_SETTLED_S, /* between two commits the state's tablet must count as idle */
     EXPIRED_US = 1,
-    SKEW_S = 10, /* another server's clock may be so far ahead of this one's */
 };
 
 struct round {
@@ -139,6 +138,34 @@ static int64_t position_of(const struct tab_view_position *position, struct base
     return least_us;
 }
 
+static int64_t mark_before_us(const struct round *round)
+{
+    int64_t now_us = ch_wall_us(round->env);
+    return MAX(MIN(round->m->changed_us, now_us) - BEHIND_S * TAB_SECOND_US,
+               now_us - IDLE_S * TAB_SECOND_US);
+}
+
+static ch_time rest_of(const struct tab_maintainer *m)
+{
+    return (REST_MS + (ch_time)m->position.count) * CH_MS;
+}
+
+/* Moves on over the tablet that holds `start`, if its server has said that it has no new changes. */
+static bool skip_tablet(struct round *round, struct base_bytes start)
+{
+    const struct tab_maintainer *m = round->m;
+    const tab_tablet_times *tablet = tab_change_times_find(m->times, start);
+    if (!tablet || tablet->stream != m->source->inner_stream)
+        return false;
+    int64_t after_us = position_of(&m->position, start, ch_bytes_of(tablet->end));
+    if (after_us <= EXPIRED_US || after_us < tablet->changed_us) /* the former ask for a fill */
+        return false;
+    ch_sim_probe(round->env, "view skips an unchanged tablet");
+    add_range(&round->reached, ch_bytes_of(tablet->end), MAX(after_us, tablet->until_us));
+    round->fresh_us = MIN(round->fresh_us, m->times->asked_us);
+    return true;
+}
+
 /* A merged tablet is asked again, for the changes of its part that is furthest behind. */
 static CH_WAITS struct base_status poll_tablet(struct round *round, struct base_bytes start,
                                                Strata__Tablet__V1__ReadChangesReply **reply)
@@ -147,13 +174,11 @@ static CH_WAITS struct base_status poll_tablet(struct round *round, struct base_
     struct tab_maintainer *m = round->m;
     struct tab_views_call call = { TAB_VIEWS_METHOD(READ_CHANGES), m->source->table, start,
                                    &request, tab_state_deadline(&m->state) };
-    int64_t now_us = ch_wall_us(round->env);
     int64_t after_us = position_of(&m->position, start, tab_key_after(&round->arena, start));
     request.table = m->source->table;
     request.stream = m->source->inner_stream;
     request.start = ch_data_of(start);
-    request.mark_before_us =
-        MAX(MIN(m->changed_us, now_us) - BEHIND_S * TAB_SECOND_US, now_us - IDLE_S * TAB_SECOND_US);
+    request.mark_before_us = mark_before_us(round);
     do {
         request.after_us = after_us;
         BASE_TRY(
@@ -164,36 +189,50 @@ static CH_WAITS struct base_status poll_tablet(struct round *round, struct base_
     return BASE_STATUS_OK;
 }
 
+static CH_WAITS struct base_status follow_tablet(struct round *round, struct base_bytes start,
+                                                 bool *lost)
+{
+    struct tab_maintainer *m = round->m;
+    struct tab_marked *marked = &round->marked;
+    Strata__Tablet__V1__ReadChangesReply *reply;
+    BASE_TRY(poll_tablet(round, start, &reply));
+    *lost = reply->lost;
+    if (*lost)
+        return BASE_STATUS_OK;
+    for (size_t i = 0; i < reply->n_rows; i++)
+        mark(round, ch_bytes_of(reply->rows[i]));
+    for (size_t i = 0; i < reply->n_uncovered; i++) {
+        BASE_GROW(&round->arena, marked->uncovered, marked->uncovered_count);
+        marked->uncovered[marked->uncovered_count++] = ch_bytes_of(reply->uncovered[i]);
+    }
+    if (reply->n_rows)
+        m->changed_us = MAX(m->changed_us, reply->until_us);
+    /* That time is by the tablet's clock, which must not make a backlog look like no lag. */
+    if (reply->more)
+        round->fresh_us = MIN(round->fresh_us,
+                              MAX(m->fresh_us, reply->until_us - TAB_VIEW_SKEW_S * TAB_SECOND_US));
+    round->behind |= reply->more;
+    add_range(&round->reached, ch_bytes_of(reply->end), reply->until_us);
+    return BASE_STATUS_OK;
+}
+
 /* *lost: the position has expired, and stays where it was. */
 static CH_WAITS struct base_status follow_changes(struct round *round, bool *lost)
 {
     struct tab_maintainer *m = round->m;
-    struct tab_marked *marked = &round->marked;
     struct base_bytes start = BASE_BYTES_EMPTY;
     round->reached.count = 0;
     round->reached.ranges = NULL;
+    *lost = false;
+    tab_change_times_renew(m->times, m->state.server, rest_of(m), mark_before_us(round));
     do {
-        Strata__Tablet__V1__ReadChangesReply *reply;
-        BASE_TRY(poll_tablet(round, start, &reply));
-        *lost = reply->lost;
+        if (!skip_tablet(round, start))
+            BASE_TRY(follow_tablet(round, start, lost));
         if (*lost)
             return BASE_STATUS_OK;
-        for (size_t i = 0; i < reply->n_rows; i++)
-            mark(round, ch_bytes_of(reply->rows[i]));
-        for (size_t i = 0; i < reply->n_uncovered; i++) {
-            BASE_GROW(&round->arena, marked->uncovered, marked->uncovered_count);
-            marked->uncovered[marked->uncovered_count++] = ch_bytes_of(reply->uncovered[i]);
-        }
-        if (reply->n_rows)
-            m->changed_us = MAX(m->changed_us, reply->until_us);
-        /* That time is by the tablet's clock, which must not make a backlog look like no lag. */
-        if (reply->more)
-            round->fresh_us =
-                MIN(round->fresh_us, MAX(m->fresh_us, reply->until_us - SKEW_S * TAB_SECOND_US));
-        round->behind |= reply->more;
-        add_range(&round->reached, ch_bytes_of(reply->end), reply->until_us);
         start = round->reached.ranges[round->reached.count - 1].end;
-        if (start.len == 0 || marked->count >= m->rows_max || round->arena.bytes > TAB_BATCH_BYTES)
+        if (start.len == 0 || round->marked.count >= m->rows_max ||
+            round->arena.bytes > TAB_BATCH_BYTES)
             BASE_TRY(refresh_marked(round));
     } while (start.len);
     base_arena_free(&m->position.arena);
@@ -353,7 +392,7 @@ static CH_WAITS struct base_status load(struct round *round)
     BASE_TRY(tab_state_load(state));
     m->announced |= state->view->meta->materialized->filled_us != 0;
     if (!m->position.count && state->progress.fresh_us) /* by the clock of its last server */
-        m->fresh_us = state->progress.fresh_us - SKEW_S * TAB_SECOND_US;
+        m->fresh_us = state->progress.fresh_us - TAB_VIEW_SKEW_S * TAB_SECOND_US;
     m->has_stale = m->query.grouped;
     if (m->postponed)
         ch_sim_probe(round->env, "view catches up");
@@ -364,6 +403,16 @@ static CH_WAITS struct base_status load(struct round *round)
     return BASE_STATUS_OK;
 }
 
+static struct tab_change_times *times_of(const struct tab_server *server, uint64_t table)
+{
+    for (struct tab_maintainer *m = server->maintainers; m; m = m->next)
+        if (m->times && m->times->table == table) {
+            m->times->refs++;
+            return m->times;
+        }
+    return tab_change_times_new(table);
+}
+
 static CH_WAITS struct base_status find_source(struct tab_maintainer *m)
 {
     struct tab_view_state *state = &m->state;
@@ -372,6 +421,11 @@ static CH_WAITS struct base_status find_source(struct tab_maintainer *m)
                                m->failures || !m->source, tab_state_deadline(state), &source));
     tab_schema_unref(m->source);
     m->source = source;
+    if (!m->times || m->times->table != source->table) {
+        struct tab_change_times *times = times_of(state->server, source->table);
+        tab_change_times_unref(m->times);
+        m->times = times;
+    }
     return BASE_STATUS_OK;
 }
 
@@ -424,7 +478,7 @@ static CH_WAITS ch_time attempt_round(struct tab_maintainer *m)
         m->failures = 0;
         snprintf(m->problem, sizeof(m->problem), "%s", m->postponed ?: "");
         m->state.patience = PATIENCE_S * CH_S;
-        return round.behind ? 0 : (REST_MS + (ch_time)m->position.count) * CH_MS;
+        return round.behind ? 0 : rest_of(m);
     }
     if (status.code == BASE_DEADLINE_EXCEEDED)
         m->state.patience = MIN(2 * m->state.patience, PATIENCE_S_MAX * CH_S);
@@ -454,6 +508,7 @@ static void maintainer_free(struct tab_maintainer *m)
         link = &(*link)->next;
     *link = m->next;
     tab_mview_close(&m->query);
+    tab_change_times_unref(m->times);
     tab_schema_unref(m->source);
     tab_schema_unref(m->state.view);
     tab_schema_unref(m->state.table);

@@ -7,6 +7,9 @@
 #include "metadata/materialized.h"
 #include "metadata/times.h"
 #include "state.h"
+#include "change_times.h"
+
+enum { TAB_VIEW_SKEW_S = 10 }; /* another server's clock may differ so much from this one's */
 
 /* How far the changes of the source's rows have been handled, in ranges that cover the table. */
 struct tab_view_position {
@@ -22,7 +25,8 @@ struct tab_maintainer {
     struct tab_maintainer *next;
     struct tab_view_state state;
     struct tab_mview query;
-    struct tab_schema *source; /* a reference */
+    struct tab_schema *source;      /* a reference */
+    struct tab_change_times *times; /* a reference, to those of the source */
     struct tab_view_position position;
     int64_t changed_us;          /* the time of the newest change that it has seen */
     struct base_buf expiry_from; /* the state has no expiry before this key */

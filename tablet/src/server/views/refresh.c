@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "aggregate/fingerprint.h"
+#include "base/search.h"
 #include "chassis/sim.h"
+#include "chassis/version.h"
 #include "maintainer.h"
 
 enum { READ_MS = 500, UNCOVERED_S_MIN = 5, UNCOVERED_DAYS = 2 };
@@ -25,6 +27,10 @@ struct refresh {
     struct base_bytes rest; /* this batch leaves out the rows from here on; empty: none */
     struct tab_group_change *changes;
     size_t change_count, stored_rows;
+    /* The last row's difference is too large for this batch, so more must follow. */
+    bool unfinished;
+    struct contribution last;
+    struct base_buf record; /* what the state will say of the last row after this batch */
     struct base_buf scratch;
     struct base_status status;
 };
@@ -37,6 +43,15 @@ struct ch_counter *tab_view_rows_read(struct ch_env *env)
 }
 
 /* ---- the source ---- */
+
+/* The most cells that can be newer than this one, which its rule has kept until now. That number
+ * gives the earliest time at which the cell may expire. */
+static uint64_t most_newer(const struct refresh *r, const struct tab_gc *gc,
+                           const struct tab_cell *cell, uint64_t seen)
+{
+    int64_t age_us = r->now_us - TAB_VIEW_SKEW_S * TAB_SECOND_US - cell->timestamp_us;
+    return seen + BASE_SEARCH(i, INT32_MAX, tab_gc_lifetime_us(gc, seen + i + 1) > MAX(age_us, 0));
+}
 
 /* When the next of its cells expires. INT64_MAX: never. */
 static int64_t expiry_of(const struct refresh *r, const struct tab_row *row)
@@ -51,7 +66,9 @@ static int64_t expiry_of(const struct refresh *r, const struct tab_row *row)
         if (!same_family)
             family = tab_schema_family(r->m->source, cell->family);
         newer = same_column ? newer + (cell[-1].timestamp_us != cell->timestamp_us) : 0;
-        int64_t lifetime_us = family ? tab_gc_lifetime_us(&family->gc, newer) : INT64_MIN;
+        bool unsure = family && r->m->query.skips_newer && cell->value.len == 0;
+        uint64_t index = unsure ? most_newer(r, &family->gc, cell, newer) : newer;
+        int64_t lifetime_us = family ? tab_gc_lifetime_us(&family->gc, index) : INT64_MIN;
         if (lifetime_us == INT64_MIN) /* the row's server knows a newer schema */
             return r->now_us;
         if (lifetime_us < INT64_MAX / 4 && cell->timestamp_us < INT64_MAX / 4)
@@ -71,6 +88,8 @@ static CH_WAITS bool on_source_row(void *self, const struct tab_row *row)
     if (row->cell_count) {
         status = tab_mview_contribute(&r->m->query, row, &r->scratch);
         fresh.due_us = expiry_of(r, row);
+        if (status.code == BASE_RESOURCE_EXHAUSTED && !r->m->query.long_rows)
+            fresh.due_us = MIN(fresh.due_us, r->now_us + TAB_HOUR_US); /* the level may rise */
     } else {
         status = base_status_make(BASE_RESOURCE_EXHAUSTED,
                                   "The query reads more than %d MiB or %d cells of the row",
@@ -89,16 +108,6 @@ static CH_WAITS bool on_source_row(void *self, const struct tab_row *row)
         ch_now(r->m->state.server->env) > r->ends)
         r->rest = tab_key_after(r->arena, row->key);
     return r->rest.len == 0;
-}
-
-/* A filter that names a dropped family would be refused. */
-static bool has_all_families(const struct tab_maintainer *m)
-{
-    const Strata__Tablet__V1__SqlSchema *input = m->state.view->meta->materialized->input;
-    for (size_t i = 0; i < input->n_families; i++)
-        if (!tab_schema_family(m->source, ch_bytes_of(input->families[i]->name)))
-            return false;
-    return true;
 }
 
 /* ---- one row's difference ---- */
@@ -124,32 +133,41 @@ static void change_part(struct refresh *r, struct base_bytes row, struct base_by
         tab_state_delete(state, tab_state_key(r->arena, TAB_STATE_MEMBER, key, row));
 }
 
-/* Appends the new parts to `stored`, as the state has them. */
-static void change_parts(struct refresh *r, struct base_bytes row, struct base_bytes old,
+/* Appends the new parts to `stored`, as the state has them. If the batch fills up, it appends the
+ * other old parts instead and returns false, so `stored` always says what the view contains. */
+static bool change_parts(struct refresh *r, struct base_bytes row, struct base_bytes old,
                          struct base_bytes fresh, struct base_buf *stored)
 {
-    struct base_bytes old_key, old_value, key, value;
+    struct base_bytes old_key, old_value, key, value, old_rest = old;
     bool has_old = tab_edit_next(&old, &old_key, &old_value),
          has_new = tab_edit_next(&fresh, &key, &value);
-    while (has_old || has_new) {
+    for (bool changed = false; has_old || has_new;) {
         int order = has_old && has_new ? base_bytes_cmp(old_key, key) : has_new - has_old;
-        if (order < 0) {
-            change_part(r, row, old_key, old_value, BASE_BYTES_EMPTY);
+        uint64_t fingerprint = order < 0 || r->m->query.grouped ? 0 : tab_fingerprint(value);
+        struct base_bytes kept = order >= 0 && r->m->query.grouped
+                                     ? value
+                                     : base_bytes(&fingerprint, sizeof(fingerprint));
+        if (order == 0 && base_bytes_eq(old_value, kept)) {
+            ch_sim_probe(r->m->state.server->env, "view part unchanged");
+        } else if (changed && r->weight + tab_batch_bytes(&r->m->state) > 2 * r->m->bytes_max) {
+            base_buf_put_bytes(stored, old_rest);
+            return false;
         } else {
-            uint64_t fingerprint = r->m->query.grouped ? 0 : tab_fingerprint(value);
-            struct base_bytes kept =
-                r->m->query.grouped ? value : base_bytes(&fingerprint, sizeof(fingerprint));
-            if (order > 0 || !base_bytes_eq(old_value, kept))
-                change_part(r, row, key, order ? BASE_BYTES_EMPTY : old_value, value);
-            else
-                ch_sim_probe(r->m->state.server->env, "view part unchanged");
+            change_part(r, row, order < 0 ? old_key : key, order > 0 ? BASE_BYTES_EMPTY : old_value,
+                        order < 0 ? BASE_BYTES_EMPTY : value);
+            changed = true;
+        }
+        if (order >= 0) {
             base_buf_put_lenbytes(stored, key);
             base_buf_put_lenbytes(stored, kept);
             has_new = tab_edit_next(&fresh, &key, &value);
         }
-        if (order <= 0)
+        if (order <= 0) {
+            old_rest = old;
             has_old = tab_edit_next(&old, &old_key, &old_value);
+        }
     }
+    return true;
 }
 
 /* Sets the times of a row that exists. An earlier due time is kept, so that a row which is often
@@ -205,26 +223,36 @@ static struct contribution parse(struct refresh *r, struct base_bytes row, struc
 }
 
 static void change_record(struct refresh *r, struct base_bytes record,
-                          const struct contribution *old, const struct contribution *fresh)
+                          const struct contribution *old, struct contribution fresh)
 {
     struct tab_view_state *state = &r->m->state;
     struct base_bytes key =
         tab_state_key(r->arena, TAB_STATE_CONTRIBUTION, old->row, BASE_BYTES_EMPTY);
     base_buf_clear(&r->scratch);
-    base_buf_put_varint(&r->scratch, (uint64_t)fresh->due_us);
-    base_buf_put_varint(&r->scratch, (uint64_t)fresh->uncovered_us);
-    base_buf_put_varint(&r->scratch, fresh->error.len > 0);
-    base_buf_put_bytes(&r->scratch, fresh->error);
-    change_parts(r, old->row, old->parts, fresh->parts, &r->scratch);
-    if (old->due_us != fresh->due_us)
-        change_expiry(r, old, fresh);
-    if (!base_bytes_eq(old->error, fresh->error))
-        tab_state_note_failure(state, key, old->error.len > 0, old->row, fresh->error);
-    bool needed = fresh->due_us || fresh->parts.len || fresh->error.len;
-    if (needed && !base_bytes_eq(record, base_buf_bytes(&r->scratch)))
-        tab_state_put(state, key, base_buf_bytes(&r->scratch));
-    else if (!needed && record.len)
+    r->unfinished = !change_parts(r, old->row, old->parts, fresh.parts, &r->scratch);
+    /* Until the row is finished, its place among the expiries must not change. Then whatever has
+     * marked the row marks it again after a crash. */
+    if (r->unfinished)
+        fresh = (struct contribution){ .row = old->row,
+                                       .due_us = old->due_us,
+                                       .uncovered_us = old->uncovered_us };
+    BASE_ASSERT(!fresh.error.len || !r->scratch.len);
+    base_buf_clear(&r->record);
+    base_buf_put_varint(&r->record, (uint64_t)fresh.due_us);
+    base_buf_put_varint(&r->record, (uint64_t)fresh.uncovered_us);
+    base_buf_put_varint(&r->record, fresh.error.len > 0);
+    base_buf_put_bytes(&r->record, fresh.error.len ? fresh.error : base_buf_bytes(&r->scratch));
+    if (old->due_us != fresh.due_us)
+        change_expiry(r, old, &fresh);
+    if (!base_bytes_eq(old->error, fresh.error))
+        tab_state_note_failure(state, key, old->error.len > 0, old->row, fresh.error);
+    bool needed = fresh.due_us || r->scratch.len || fresh.error.len;
+    if (needed && !base_bytes_eq(record, base_buf_bytes(&r->record))) {
+        tab_state_put(state, key, base_buf_bytes(&r->record));
+        state->last_record_bytes = r->record.len;
+    } else if (!needed && record.len) {
         tab_state_delete(state, key);
+    }
 }
 
 /* Handles the next row of either list. `record` is empty if the state has none. False: the batch
@@ -241,11 +269,15 @@ static bool change_row(struct refresh *r, struct base_bytes row, struct base_byt
     if (exists && r->m->full)
         r->m->postponed = r->m->full;
     else
-        change_record(r, record, &old, &fresh);
+        change_record(r, record, &old, fresh);
     r->stored_rows += record.len > 0;
-    if (r->weight + tab_batch_bytes(state) < r->m->bytes_max && r->stored_rows < r->m->rows_max &&
-        !base_failed(r->status))
+    if (r->unfinished) {
+        r->last = fresh;
+        r->last.row = base_bytes_dup(r->arena, row);
+    } else if (r->weight + tab_batch_bytes(state) < r->m->bytes_max &&
+               r->stored_rows < r->m->rows_max && !base_failed(r->status)) {
         return true;
+    }
     r->rest = tab_key_after(r->arena, row);
     r->count = r->merged;
     return false;
@@ -291,27 +323,46 @@ static CH_WAITS struct base_status merge_records(struct refresh *r)
     return tab_groups_change(r->m, r->changes, r->change_count);
 }
 
+/* Commits batches until the rest of the last row's difference fits into one. The progress stays
+ * before that row meanwhile, and the row is not read again, so writes to it cannot hold this up. */
+static CH_WAITS struct base_status finish_last_row(struct refresh *r)
+{
+    while (r->unfinished) {
+        ch_sim_probe(r->m->state.server->env, "view row changed in several batches");
+        BASE_TRY(tab_state_commit(&r->m->state));
+        struct base_bytes record = base_bytes_dup(r->arena, base_buf_bytes(&r->record));
+        struct contribution old = parse(r, r->last.row, record);
+        r->changes = NULL;
+        r->change_count = r->weight = 0;
+        change_record(r, record, &old, r->last);
+        BASE_TRY(tab_groups_change(r->m, r->changes, r->change_count));
+    }
+    return BASE_STATUS_OK;
+}
+
 struct base_status tab_refresh(struct tab_maintainer *m, struct tab_marked rows,
                                struct base_buf *rest, uint64_t *read)
 {
     struct tab_server *server = m->state.server;
     struct refresh r = { m, &m->state.arena, rows, ch_wall_us(server->env) };
+    m->query.long_rows =
+        m->state.view->meta->materialized->omits_nulls || ch_cell_level(server->env) >= 7;
     r.rows.count = MIN(rows.count, m->batch_rows);
     tab_spans_intersect(m->query.spans, m->query.span_count, r.arena, &r.rows.spans, &r.rows.count);
-    struct tab_scan scan = { m->source->name,
-                             r.rows.spans,
-                             r.rows.count,
-                             (int64_t)m->batch_rows,
-                             on_source_row,
-                             &r,
-                             has_all_families(m) ? m->query.filter : NULL,
-                             .bounded = true,
-                             .owner = &m->state };
+    struct tab_scan scan = { m->source->name,        r.rows.spans,    r.rows.count,
+                             (int64_t)m->batch_rows, on_source_row,   &r,
+                             m->query.filter,        .bounded = true, .owner = &m->state };
     struct base_status status =
         base_status_wrap(tab_scan(server, scan, tab_state_deadline(&m->state)), "read the table");
     ch_count(tab_view_rows_read(server->env), r.count);
     if (!base_failed(status))
         status = merge_records(&r);
+    if (!base_failed(status) && r.unfinished) {
+        /* A commit frees the batch's arena, which has the row's new parts. */
+        m->state.long_row = m->state.arena;
+        m->state.arena = (struct base_arena){ 0 };
+        status = finish_last_row(&r);
+    }
     size_t handled = MAX(r.count, r.stored_rows);
     if (r.rest.len == 0 && rows.count > m->batch_rows) {
         handled = m->batch_rows;
@@ -323,6 +374,8 @@ struct base_status tab_refresh(struct tab_maintainer *m, struct tab_marked rows,
     }
     base_buf_set(rest, r.rest);
     *read += r.count;
+    base_arena_free(&m->state.long_row);
+    base_buf_free(&r.record);
     base_buf_free(&r.scratch);
     base_status_free(&r.status);
     return status;

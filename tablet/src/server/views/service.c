@@ -2,6 +2,7 @@
  * tablets from merging, and draw them to the maintainer's server. */
 #include "service.h"
 
+#include "base/search.h"
 #include "chassis/sim.h"
 #include "metadata/materialized.h"
 #include "metadata/times.h"
@@ -165,6 +166,64 @@ static CH_WAITS struct base_status on_read_changes(void *self, struct ch_call *c
     return status;
 }
 
+/* ---- ListChangeTimes ---- */
+
+typedef Strata__Tablet__V1__ListChangeTimesReply__Tablet change_times;
+
+/* The server's first tablet of the table that begins at `start` or later, or NULL. */
+static struct tab_tablet *tablet_from(const struct tab_server *server, uint64_t table,
+                                      struct base_bytes start)
+{
+    struct tab_tablet *const *all = server->tablets;
+    size_t at = BASE_SEARCH(
+        i, server->tablet_count,
+        all[i]->table < table ||
+            (all[i]->table == table && base_bytes_cmp(base_buf_bytes(&all[i]->start), start) < 0));
+    return at < server->tablet_count && all[at]->table == table ? tab_tablet_ref(all[at]) : NULL;
+}
+
+static change_times *times_of(const struct tab_tablet *tablet, struct base_arena *arena)
+{
+    change_times *times =
+        CH_MESSAGE(arena, change_times, strata__tablet__v1__list_change_times_reply__tablet);
+    times->start = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&tablet->start)));
+    times->end = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&tablet->end)));
+    times->stream = tablet->schema->inner_stream;
+    times->changed_us = tablet->rows_changed_us;
+    times->until_us = tablet->changes_us;
+    return times;
+}
+
+static CH_WAITS struct base_status on_list_change_times(void *self, struct ch_call *call,
+                                                        const void *message, void **result)
+{
+    const Strata__Tablet__V1__ListChangeTimesRequest *request = message;
+    struct tab_server *server = self;
+    struct base_arena *arena = ch_call_arena(call);
+    Strata__Tablet__V1__ListChangeTimesReply *reply = *result =
+        CH_MESSAGE(arena, Strata__Tablet__V1__ListChangeTimesReply,
+                   strata__tablet__v1__list_change_times_reply);
+    struct tab_tablet *tablet =
+        tab_server_find(server, request->table, ch_bytes_of(request->start));
+    if (!tablet)
+        return elsewhere();
+    while (tablet) {
+        struct base_bytes start = base_bytes_dup(arena, base_buf_bytes(&tablet->start));
+        /* A tablet that is left out is asked by ReadChanges, which reports what is wrong. */
+        bool listed = tablet->schema->inner_stream != 0;
+        if (listed && tablet->changes_us < request->mark_before_us)
+            listed = base_status_drop(tab_changes_mark(tablet, tab_call_deadline(server, call))) ==
+                     BASE_OK;
+        if (listed && tablet->state == TAB_SERVING) {
+            BASE_GROW(arena, reply->tablets, reply->n_tablets);
+            reply->tablets[reply->n_tablets++] = times_of(tablet, arena);
+        }
+        tab_tablet_unref(tablet);
+        tablet = tablet_from(server, request->table, tab_key_after(arena, start));
+    }
+    return tab_store_check(&server->store);
+}
+
 /* ---- WriteBatch ---- */
 
 static struct base_status take_rows(struct tab_write *write, struct base_bytes rest,
@@ -228,5 +287,7 @@ void tab_register_mviews(struct tab_server *server)
                      server);
     ch_server_handle(server->rpc, TAB_VIEWS_METHOD(GET_VIEW_STATE), tab_on_get_view_state, server);
     ch_server_handle(server->rpc, TAB_VIEWS_METHOD(READ_CHANGES), on_read_changes, server);
+    ch_server_handle(server->rpc, TAB_VIEWS_METHOD(LIST_CHANGE_TIMES), on_list_change_times,
+                     server);
     ch_server_handle(server->rpc, TAB_VIEWS_METHOD(WRITE_BATCH), on_write_batch, server);
 }

@@ -20,21 +20,23 @@ struct scanning {
     struct tab_scan scan;
     struct tab_chunk_reader reader;
     struct base_arena message;
+    size_t cells_max; /* TAB_SOURCE_ROW_CELLS, or less in a simulation */
     bool ended;
 };
 
-static bool is_too_large(const struct tab_cell *cells, size_t count, size_t bytes)
+static bool is_too_large(const struct scanning *scanning, const struct tab_cell *cells,
+                         size_t count, size_t bytes)
 {
     for (size_t i = 0; i < count; i++)
         bytes += cells[i].qualifier.len + cells[i].value.len;
-    return count > TAB_SOURCE_ROW_CELLS || bytes > TAB_SOURCE_ROW_BYTES;
+    return count > scanning->cells_max || bytes > TAB_SOURCE_ROW_BYTES;
 }
 
 static CH_WAITS bool on_row(void *self, const struct tab_row *row)
 {
     struct scanning *scanning = self;
     struct tab_row bare = { row->key };
-    if (scanning->scan.bounded && is_too_large(row->cells, row->cell_count, 0))
+    if (scanning->scan.bounded && is_too_large(scanning, row->cells, row->cell_count, 0))
         row = &bare;
     scanning->ended = !scanning->scan.fn(scanning->scan.self, row) || row->cell_count == 0;
     ch_yield_background();
@@ -74,7 +76,7 @@ static CH_WAITS struct base_status take_rows(struct scanning *scanning,
             break;
         BASE_TRY(tab_chunk_reader_take(reader, message, on_row, scanning));
         if (!scanning->ended && scan->bounded && reader->in_row &&
-            is_too_large(reader->cells, reader->cell_count,
+            is_too_large(scanning, reader->cells, reader->cell_count,
                          reader->in_cell ? reader->value.len : 0))
             on_row(scanning, &(struct tab_row){ reader->key });
     }
@@ -83,7 +85,8 @@ static CH_WAITS struct base_status take_rows(struct scanning *scanning,
 
 struct base_status tab_scan(struct tab_server *server, struct tab_scan scan, ch_time deadline)
 {
-    struct scanning scanning = { scan };
+    struct scanning scanning = { scan, .cells_max = ch_sim_threshold(server->env, "view row cells",
+                                                                     150, TAB_SOURCE_ROW_CELLS) };
     struct ch_call_options options = { .deadline = deadline };
     struct ch_client_stream *stream;
     if (scan.span_count == 0)
@@ -343,5 +346,6 @@ void tab_batch_free(struct tab_view_state *state)
 {
     tab_edit_free(&state->of_view);
     tab_edit_free(&state->of_state);
+    state->last_record_bytes = 0;
     base_arena_free(&state->arena);
 }

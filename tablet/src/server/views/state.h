@@ -16,7 +16,9 @@
  * Invariants:
  * 1. Batch n is committed by the write of "!", which only succeeds once for each number.
  * 2. It is computed from reads that began after batch n - 1 was wholly written.
- * 3. No tablet takes a write of batch n after one of a later batch. */
+ * 3. No tablet takes a write of batch n after one of a later batch.
+ * 4. After each batch, a "c" row lists the parts that the view has from its source row. If their
+ *    change takes several batches, that list is new up to some key, and old from there on. */
 #ifndef TAB_VIEW_STATE_H
 #define TAB_VIEW_STATE_H
 
@@ -70,6 +72,8 @@ struct tab_view_state {
     /* The next batch. The edits may be in any order of rows. */
     struct tab_edit of_view, of_state;
     struct base_arena arena;
+    size_t last_record_bytes;   /* of the last "c" row that the batch writes */
+    struct base_arena long_row; /* of a source row whose difference takes several batches */
     enum { TAB_TURN_NONE, TAB_TURN_HELD, TAB_TURN_PREEMPTED } turn;
     ch_time waits_since; /* for a tablet's answer; 0: the batch computes */
 };

@@ -12,7 +12,7 @@ static void preempt_stalled(struct tab_server *server)
         struct tab_view_state *state = &m->state;
         if (state->turn == TAB_TURN_HELD && state->waits_since &&
             ch_now(server->env) - state->waits_since > STALL_MS * CH_MS &&
-            state->arena.bytes < SMALL_BYTES) {
+            state->arena.bytes + state->long_row.bytes < SMALL_BYTES) {
             state->turn = TAB_TURN_PREEMPTED;
             ch_sem_release(&server->view_turns, 1);
         }

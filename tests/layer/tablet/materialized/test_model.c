@@ -30,43 +30,67 @@ enum {
 #define X NUMBER("f['x']")
 #define Y NUMBER("g['y']")
 #define HISTORY " FROM UNPACK((SELECT _key, f, g FROM t(with_history => TRUE))) "
+#define SERIES " FROM UNPACK((SELECT _key, s['v'] AS v FROM t(with_history => TRUE))) "
+#define K "k IS NOT NULL"
 
 static const struct view {
-    const char *query;
-    const char *read;              /* of the view or of the query in parentheses */
+    const char *query; /* $T stands for a time among those of the cells */
+    const char *kept;  /* which of its results a view with Google's rules for NULL has; NULL: all */
+    const char *read;  /* of the view or of the query in parentheses */
     const char *instead, *failing; /* if the query can fail: one that does not, and a count */
+    const char *failing_kept;      /* that count under Google's rules, if it differs */
     const char *narrow;            /* a further read, which takes only some of the view's keys */
 } views[] = {
-    { "SELECT f['x'] AS x, _key, g, n FROM t ORDER BY x, _key",
+    { "SELECT f['x'] AS x, _key, g, n FROM t ORDER BY x, _key", "x IS NOT NULL",
       .narrow = "SELECT * FROM %s WHERE x IN ('', '2') AND _key > '0007' OR x IS NULL ORDER BY x "
                 "DESC, _key DESC LIMIT 9" },
     { "SELECT " Y " AS y, " X
       " / 4 AS x, _key AS id FROM t WHERE f['y'] > '1' AND _key >= '0004' ORDER BY y, x, id",
+      "y IS NOT NULL AND x IS NOT NULL",
       .narrow = "SELECT * FROM %s WHERE y < 1 OR y = 3 AND x >= 0.5 ORDER BY y, x, id" },
     { "SELECT _key, g['x'] IS NULL AS lacks FROM t ORDER BY _key" },
     { "SELECT e.value AS v, _key, e.key AS q FROM t, UNNEST(MAP_ENTRIES(f)) AS e ORDER BY v, _key, "
       "q" },
     { "SELECT f['x'] AS x, _key, _timestamp, g" HISTORY "ORDER BY x, _key, _timestamp",
-      "SELECT * FROM %s ORDER BY 1, 2, 3" },
+      "x IS NOT NULL", "SELECT * FROM %s ORDER BY 1, 2, 3" },
     { "SELECT '*' AS _key, COUNT(*) AS c FROM t GROUP BY _key" },
     { "SELECT f['y'] AS k, COUNT(g['x']) AS c, SUM(" X ") AS s, AVG(" Y
-      ") AS a, SUM(n['x']) AS m, BIT_XOR(" X ") AS b FROM t GROUP BY k HAVING COUNT(*) != 2" },
+      ") AS a, SUM(n['x']) AS m, BIT_XOR(" X ") AS b FROM t GROUP BY k HAVING COUNT(*) != 2",
+      K " AND (c > 0 OR COALESCE(s, a, m, b) IS NOT NULL)" },
     { "SELECT " X " > 1 AS k, MIN(g['x']) AS low, MAX(" X ") AS high, LOGICAL_AND(" Y
-      " > 0) AS every, ANY_VALUE(" X " > 1) AS same FROM t GROUP BY k" },
+      " > 0) AS every, ANY_VALUE(" X " > 1) AS same FROM t GROUP BY k",
+      K },
     { "SELECT SUBSTR(_key, 3, 1) AS k, BIT_AND(" X ") AS a, BIT_OR(" Y ") AS o" HISTORY
-      "GROUP BY k" },
+      "GROUP BY k",
+      "COALESCE(a, o) IS NOT NULL" },
     { "SELECT SUBSTR(_key, 3, 1) AS k, HLL_COUNT.INIT(f['x']) AS h" HISTORY "GROUP BY k",
-      "SELECT k, HLL_COUNT.EXTRACT(h) FROM %s" },
+      "h IS NOT NULL", "SELECT k, HLL_COUNT.EXTRACT(h) FROM %s" },
     { "SELECT f['y'] AS k, TIMESTAMP_TRUNC(_timestamp, HOUR) AS _timestamp, COUNT(*) AS c, SUM(" X
       " / 4) AS s, MAX(g['x']) AS m" HISTORY "GROUP BY 1, 2",
-      "SELECT * FROM %s ORDER BY 1, 2",
+      K, "SELECT * FROM %s ORDER BY 1, 2",
       .narrow = "SELECT * FROM %s WHERE k >= '1' ORDER BY k DESC, _timestamp DESC LIMIT 4" },
-    { "SELECT DIV(6, " X ") AS k, COUNT(*) AS c FROM t GROUP BY k", NULL,
+    { "SELECT DIV(6, " X ") AS k, COUNT(*) AS c FROM t GROUP BY k", K, NULL,
       "SELECT DIV(6, " X ") AS k, COUNT(*) FROM t WHERE " X " IS DISTINCT FROM 0 GROUP BY k",
       "SELECT COUNTIF(" X " = 0) FROM t" },
-    { "SELECT f['x'] AS k, DIV(6, COUNT(*) - 2) AS d FROM t GROUP BY k", NULL,
+    { "SELECT f['x'] AS k, DIV(6, COUNT(*) - 2) AS d FROM t GROUP BY k", K, NULL,
       "SELECT f['x'] AS k, DIV(6, COUNT(*) - 2) FROM t GROUP BY k HAVING COUNT(*) != 2",
-      "SELECT COUNTIF(c = 2) FROM (SELECT COUNT(*) AS c FROM t GROUP BY f['x'])" },
+      "SELECT COUNTIF(c = 2) FROM (SELECT COUNT(*) AS c FROM t GROUP BY f['x'])",
+      "SELECT COUNTIF(c = 2 AND " K
+      ") FROM (SELECT f['x'] AS k, COUNT(*) AS c FROM t GROUP BY k)" },
+    { "SELECT _key AS id, TIMESTAMP_TRUNC(_timestamp, MINUTE) AS minute, SUM(" NUMBER(
+          "v") ") AS total" SERIES "GROUP BY 1, 2",
+      "total IS NOT NULL" },
+    { "SELECT TIMESTAMP_TRUNC(_timestamp, MINUTE) AS minute, MAX(" NUMBER(
+          "v") ") AS high" SERIES "WHERE _timestamp < $T GROUP BY 1",
+      "high IS NOT NULL" },
+    { "SELECT " NUMBER("v") " AS k, _timestamp AS t, _key" SERIES "ORDER BY 1, 2, 3", K },
+    { "SELECT _key, f['x'] AS x FROM t(as_of => $T) ORDER BY _key" },
+    { "SELECT g['y'][SAFE_OFFSET(0)].value AS k, COUNT(*) AS c FROM t(with_history => TRUE, after "
+      "=> $T) GROUP BY k",
+      K },
+    { "SELECT '*' AS _key, COUNT(*) AS c FROM t(with_history => TRUE, after => TIMESTAMP_SUB($T, "
+      "INTERVAL 1 HOUR), "
+      "before => $T) GROUP BY _key" },
 };
 
 static const char *const probes[] = {
@@ -78,6 +102,9 @@ static const char *const probes[] = {
     "MergeTablets",
     "MoveTablet",
     "failed rows",
+    "wide row",
+    "results with NULL left out",
+    "view skips an unchanged tablet", /* its server has said when it last changed */
     "view row due",
     "view filled again",
     "view batch repeated",
@@ -87,6 +114,7 @@ static const char *const probes[] = {
     "sql key fields pushed down", /* a view's keys sort as their fields do */
     "sql read in the order of fields",
     "view batch cut short",
+    "view row changed in several batches",
     "view changes cut short", /* the rest follows from the time of the last change */
     "view part unchanged",    /* equal fingerprints stand for equal rows of the view */
     "view group updated by its difference", /* its totals can subtract a row's old part */
@@ -99,7 +127,8 @@ static const char *const probes[] = {
 enum { PROBES = sizeof(probes) / sizeof(probes[0]) };
 
 static struct {
-    const struct view *views[VIEWS_AT_ONCE];
+    struct view views[VIEWS_AT_ONCE];
+    bool omits_nulls[VIEWS_AT_ONCE], at_level_7;
     int64_t now_us; /* half an hour before the clocks, so that no cell expires by a clock's skew */
     bool uncovers, writing, reached[PROBES];
     struct blk_double_faults disks;
@@ -154,6 +183,21 @@ static const char *some_mutation(void)
     }
 }
 
+/* A time series, or more cells than a view may read of a row, in a family that no view names. */
+static const char *many_cells(void)
+{
+    const char *cells = "";
+    bool wide = roll(3) == 0;
+    if (wide)
+        ch_sim_probe(env, "wide row");
+    for (int i = 0, count = wide ? 200 : roll(30); i <= count; i++)
+        cells = TEXT("%s%s", cells,
+                     set_cell(wide ? TEXT("w:%d", i) : "s:v",
+                              world.now_us - roll(3) * TAB_HOUR_US - roll(10) * 60 * TAB_SECOND_US,
+                              ONE_OF("", "1", "2", "-5")));
+    return cells;
+}
+
 static const char *some_rule(void)
 {
     return ONE_OF("{}", "{'maxNumVersions':1}", "{'maxNumVersions':2}", "{'maxAge':'7200s'}",
@@ -164,15 +208,21 @@ static const char *some_rule(void)
 static CH_WAITS void replace_view(int i)
 {
     ensure("DeleteMaterializedView", TEXT("{'name':'" VIEWS "v%d'}", i), BASE_NOT_FOUND);
-    world.views[i] = &views[roll(sizeof(views) / sizeof(views[0]))];
-    ensure("CreateMaterializedView", view_request(TEXT("v%d", i), world.views[i]->query),
+    struct view *view = &world.views[i];
+    *view = views[roll(sizeof(views) / sizeof(views[0]))];
+    int64_t time_us = world.now_us + (roll(4) - 2) * TAB_HOUR_US;
+    for (const char *at; (at = strstr(view->query, "$T"));)
+        view->query = TEXT("%.*sTIMESTAMP_MICROS(%" PRId64 ")%s", (int)(at - view->query),
+                           view->query, time_us, at + 2);
+    world.omits_nulls[i] = world.at_level_7;
+    ensure("CreateMaterializedView", view_request(TEXT("v%d", i), view->query),
            BASE_ALREADY_EXISTS);
 }
 
 static CH_WAITS void change_table(void)
 {
     const char *family = ONE_OF("f", "g");
-    int what = roll(10), hours = roll(3) ? 1 : 8;
+    int what = roll(12), hours = roll(3) ? 1 : 8;
     if (what < 2) {
         attempt("DropRowRange", TEXT("{'name':'" CELL_TABLE "','rowKeyPrefix':<%.*s>}", 2 + roll(3),
                                      key_of(roll(KEYS))));
@@ -190,6 +240,9 @@ static CH_WAITS void change_table(void)
                BASE_ALREADY_EXISTS);
     } else if (what == 8) {
         keep_changes(roll(2));
+    } else if (what > 9) { /* This family may stay dropped. */
+        attempt("ModifyColumnFamilies",
+                family_request(ONE_OF("w", "a"), ONE_OF("'drop':true", "'create':{}")));
     } else {
         replace_view(roll(VIEWS_AT_ONCE));
     }
@@ -201,6 +254,9 @@ static CH_WAITS void write_some(void)
     for (int rows = 1 + roll(ROWS_A_WRITE); rows > 0; rows--)
         entries = TEXT("%s{'rowKey':<%s>,'mutations':[%s%s]},", entries, key_of(roll(KEYS)),
                        some_mutation(), roll(2) ? some_mutation() : "");
+    if (roll(4) == 0)
+        entries = TEXT("%s{'rowKey':<%s>,'mutations':[%s]},", entries, key_of(roll(KEYS) / 8 * 8),
+                       many_cells());
     attempt("MutateRows", TEXT("{'tableName':'" CELL_TABLE "','entries':[%s]}", entries));
 }
 
@@ -274,19 +330,24 @@ static void make_trouble(void *arg)
 /* ---- checks ---- */
 
 /* A view that reports no lag must be right at once, unless an uncovered version has vanished. */
-static CH_WAITS void check_view(const char *id, const struct view *view)
+static CH_WAITS void check_view(const char *id, const struct view *view, bool omits_nulls)
 {
+    const char *all = TEXT("(%s)", view->instead ?: view->query);
+    const char *kept =
+        omits_nulls && view->kept ? TEXT("(SELECT * FROM %s WHERE %s)", all, view->kept) : all;
+    const char *failing = omits_nulls && view->failing_kept ? view->failing_kept : view->failing;
     const char *read = view->read ?: "SELECT * FROM %s";
     for (int tries = world.uncovers ? 20 : 0;; tries--) {
         const char *failed = TEXT("%" PRIu64 " ", await_view(id)->failed_rows);
         const char *shown = TEXT("%s/ %s", result_of(TEXT(read, id)), failed);
         const char *right =
-            TEXT("%s/ %s", result_of(TEXT(read, TEXT("(%s)", view->instead ?: view->query))),
-                 view->failing ? result_of(view->failing) : "0 ");
+            TEXT("%s/ %s", result_of(TEXT(read, kept)), failing ? result_of(failing) : "0 ");
         if (view->narrow) {
             shown = TEXT("%s/ %s", shown, result_of(TEXT(view->narrow, id)));
-            right = TEXT("%s/ %s", right, result_of(TEXT(view->narrow, TEXT("(%s)", view->query))));
+            right = TEXT("%s/ %s", right, result_of(TEXT(view->narrow, kept)));
         }
+        if (kept != all && strcmp(result_of(TEXT(read, all)), result_of(TEXT(read, kept))) != 0)
+            ch_sim_probe(env, "results with NULL left out");
         if (*failed != '0')
             ch_sim_probe(env, "failed rows");
         if (strcmp(shown, right) == 0)
@@ -315,7 +376,7 @@ static CH_WAITS void play_round(void)
     for (int second = 0; second < 8; second++, revive())
         pass_time(CH_S);
     for (int i = 0; i < VIEWS_AT_ONCE; i++)
-        check_view(TEXT("v%d", i), world.views[i]);
+        check_view(TEXT("v%d", i), &world.views[i], world.omits_nulls[i]);
 }
 
 static CH_WAITS void play(void)
@@ -332,6 +393,18 @@ static CH_WAITS void play(void)
     for (int i = 0; i < 2; i++)
         ensure("ModifyColumnFamilies",
                family_request(i ? "f" : "g", TEXT("'update':{'gcRule':%s}", some_rule())), BASE_OK);
+    for (int i = 0; i < 3; i++)
+        ensure("ModifyColumnFamilies",
+               family_request(TEXT("%c", "wsa"[i]),
+                              i == 1 ? "'create':{'gcRule':{'union':{'rules':[{'maxNumVersions':"
+                                       "40},{'maxAge':'9600s'}]}}}"
+                                     : "'create':{}"),
+               BASE_OK);
+    /* Most seeds begin at level 7. The others come to it with views that keep NULLs. */
+    int rounds_at_level_6 = roll(3) ? 0 : 1 + roll(ROUNDS);
+    world.at_level_7 = rounds_at_level_6 == 0;
+    if (world.at_level_7)
+        set_level_of_all("7");
     world.disks =
         (struct blk_double_faults){ 50 * CH_US, roll(2) ? CH_MS : 30 * CH_MS, roll(3) ? 0 : 10 };
     calm_disks();
@@ -339,8 +412,14 @@ static CH_WAITS void play(void)
         write_some();
         replace_view(i);
     }
-    for (int round = 0; round < ROUNDS; round++)
+    for (int round = 1; round <= ROUNDS; round++) {
         play_round();
+        if (round == rounds_at_level_6) {
+            revive();
+            set_level_of_all("7");
+            world.at_level_7 = true;
+        }
+    }
     CALL("DropRowRange", "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
     for (int i = 0; i < VIEWS_AT_ONCE; i++) {
         shows(TEXT("v%d", i), "");

@@ -10,12 +10,17 @@
 
 static void (*told)(void);
 
-static void at_level_6(void)
+void set_level_of_all(const char *level)
 {
-    set_level("6");
+    set_level(level);
     for (size_t i = 0; i < SERVERS; i++)
         ch_cell_level_learn(cell->servers[i].env, base_bytes_str(cell->level));
     ch_cell_level_learn(cell->compactor.env, base_bytes_str(cell->level));
+}
+
+static void at_level_6(void)
+{
+    set_level_of_all("6");
     told();
 }
 

@@ -10,6 +10,8 @@
 
 /* Runs a story at feature level 6. */
 void run_with_views(void (*story)(void), uint64_t seed, const char *const *server_flags);
+/* All processes must run. */
+void set_level_of_all(const char *level);
 /* Asks any server, once. */
 struct answer try_call(const char *method, const char *json) CH_WAITS;
 /* Asks until a server is available. `pattern` is for the reply or error, with * for anything. */
