@@ -170,13 +170,16 @@ const MATERIALIZED = Object.entries({
   totals: "SELECT SUBSTR(_key, 1, 5) AS k, COUNT(*) AS n, MIN(cf['b']) AS v FROM events GROUP BY k",
   by_value: "SELECT SUBSTR(cf['a'], 1, 9) AS v, _key AS k, LENGTH(cf['a']) AS n FROM events ORDER BY v, k",
 });
+// Level 7: one that leaves out a NULL key, which the rows without cf:b give.
+const SPARSE = ['sparse', "SELECT cf['b'] AS k, COUNT(*) AS n, MAX(_key) AS v FROM events GROUP BY k"];
 async function makeMaterialized() {
-  for (const [materializedViewId, query] of MATERIALIZED)
+  for (const [materializedViewId, query] of [...MATERIALIZED, SPARSE])
     await (await call('InstanceAdmin', 'createMaterializedView', { parent: instance, materializedViewId, materializedView: { query } })).promise();
 }
-async function compareMaterialized() {
+async function compareMaterialized(sparse) {
   const rows = async from => (await sql(`SELECT k, n, v FROM ${from}`)).map(String).sort();
   for (const [id, query] of MATERIALIZED) await until(`${id} equals its query`, async () => isDeepStrictEqual(await rows(id), await rows(`(${query})`)));
+  if (sparse) await until('sparse lacks NULL', async () => isDeepStrictEqual(await rows('sparse'), await rows(`(${SPARSE[1]}) WHERE k IS NOT NULL`)));
 }
 
 // Level 6: a bulk delete with its fence. A transaction blocks its second page for some seconds, within which the cluster is killed.
@@ -229,6 +232,7 @@ async function answers() {
     deleted: true, // marks an archive that has makeDeleted's copies
     ended: true, // marks an archive that has makeEnded's range
     materialized: true, // marks an archive that has makeMaterialized's views
+    sparse: true, // marks one that has SPARSE too
     rows: await rowsOf('events'),
     viewed: await viewed().catch(missing),
     copies: await rowsOf('copies').catch(missing),
@@ -313,7 +317,7 @@ async function compare(folder, archive) {
   if (then.deleted) await compareDeleted(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
   await until('an unfinished bulk delete has ended', () => undeleted() === 'n: 0');
   if (then.ended) assert.strictEqual(loadGrid(folder), '2');
-  if (then.materialized) await compareMaterialized();
+  if (then.materialized) await compareMaterialized(then.sparse);
   if (then.accounts) await compareAccounts(then);
   const later = await answers();
   assert.strictEqual(later.entities.length, then.entities.length + 29);

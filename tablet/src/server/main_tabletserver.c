@@ -11,8 +11,9 @@
  *   --index-cache-bytes.
  * - Rows over 1 MiB being sent: --large-rows-bytes, and one row of up to 256 MiB.
  * - SQL: --query-bytes, and 128 KiB for each of 256 queries.
- * - Materialized views: three batches of some MiB. Each may hold a row of 16 MiB and a query's
- *   memory. A smaller batch of each other view may wait for a tablet (views/turns.c).
+ * - Materialized views: three batches of some MiB. Each may hold a row of 16 MiB, a query's
+ *   memory, and a few copies of the row's results, which have up to 24 MiB. A smaller
+ *   batch of each other view may wait for a tablet (views/turns.c).
  * - Row keys copied for waiting mutations: 32 MiB, or twice that if they are zeros.
  * - Large values in ReadModifyWriteRow: three copies of 100 MiB, for one call at a time.
  * - Files being written: 4 MiB each.

@@ -19,19 +19,21 @@ const BIGTABLE = [{
     assert.deepStrictEqual(await client.sql(`SELECT HLL_COUNT.EXTRACT(people) AS n, who, ${hour} AS h FROM sketch`), [{ n: 2, who: 'BEN', h: 9 }]);
   },
 }, {
-  name: 'materialized views of both kinds, and a logical view of one',
+  name: 'materialized views of both kinds, one that leaves out NULL keys, and a logical view of one',
   async use(client) {
     await client.createTable('pets', { a: 'cat', b: 'dog', c: 'cat' });
     const create = (kind, id, query) => client.rest('POST', `/v2/${INSTANCE}/${kind}Views?${kind}ViewId=${id}`, { query });
     await create('materialized', 'herds', "SELECT f['q'] AS species, COUNT(*) AS n FROM pets GROUP BY species");
     await create('materialized', 'by_species', "SELECT f['q'] AS species, _key AS pet FROM pets ORDER BY species, pet");
+    await create('materialized', 'not_dogs', "SELECT NULLIF(f['q'], b'dog') AS species, _key AS pet FROM pets ORDER BY species, pet");
     await create('logical', 'cats', "SELECT n FROM herds WHERE species = 'cat'");
     await this.catsAre(client, 'a', 'c');
   },
   catsAre(client, ...pets) {
     const read = query => client.sql(query).catch(error => assert.match(error.message, /fill/));
-    const queries = ['SELECT n FROM cats', "SELECT CAST(pet AS STRING) AS pet FROM by_species WHERE species = 'cat'"];
-    return until(`the cats are ${pets}`, async () => isDeepStrictEqual(await Promise.all(queries.map(read)), [[{ n: pets.length }], pets.map(pet => ({ pet }))]));
+    const queries = ['SELECT n FROM cats', "SELECT CAST(pet AS STRING) AS pet FROM by_species WHERE species = 'cat'",
+      'SELECT COUNT(*) AS n FROM not_dogs'];
+    return until(`the cats are ${pets}`, async () => isDeepStrictEqual(await Promise.all(queries.map(read)), [[{ n: pets.length }], pets.map(pet => ({ pet })), [{ n: pets.length }]]));
   },
   async verify(client) {
     await this.catsAre(client, 'a', 'c');

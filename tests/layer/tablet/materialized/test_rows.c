@@ -122,7 +122,7 @@ static CH_WAITS void unnamed_cells(void)
                    "'1970-01-01') ORDER BY x, _key" },
         { "until", "SELECT f['x'] AS x, _key FROM t(as_of => '2000-01-01') ORDER BY x, _key" },
         { "both", "SELECT f['x'] AS x, _key FROM t WHERE ARRAY_LENGTH(MAP_KEYS(g)) + "
-                 "ARRAY_LENGTH(MAP_KEYS(f)) > 0 ORDER BY x, _key" },
+                  "ARRAY_LENGTH(MAP_KEYS(f)) > 0 ORDER BY x, _key" },
     };
     for (size_t i = 0; i < 4; i++)
         create_view(views[i][0], views[i][1]);
