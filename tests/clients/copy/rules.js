@@ -249,19 +249,19 @@ async function materializedViews(from, to) {
 
 // A stand-in knows only Google's fields, so it shows a view as 1.4.0 does.
 async function rulesForNull(from, to) {
-  for (const [id, source, groups] of [['older', await standIn(from), 2], ['newer', from, 1]]) {
+  for (const [id, source, groups] of [['keeping', await standIn(from), 2], ['omitting', from, 1]]) {
     const parent = instanceOf(id), materializedViewName = `${parent}/materializedViews/totals`;
     await create(from, id, 'events');
     await mutate(from, tableOf(id, 'events'), [['a', setCell('cf', 'a', 'b')], ['b', setCell('cf', 'other', 'b')]]);
     await from.call('CreateMaterializedView',
       { parent, materializedViewId: 'totals', materializedView: { query: "SELECT cf['a'] AS v, COUNT(*) AS n FROM events GROUP BY v" } });
-    await check(`a copy gives the ${id} view its own rules for NULL`, async () => {
+    await check(`a view goes on ${id} NULLs in its copy`, async () => {
       await copier('bigtable', source, to, id).run(0);
       const shown = () => to.call('ReadRows', { materializedViewName })
         .then(replies => replies.flatMap(reply => reply.chunks ?? []).filter(chunk => chunk.commitRow).length, () => 0);
       await until(async () => await shown() === groups);
-      assert.deepStrictEqual(differences(await copier('bigtable', from, to, id).run(id === 'older' ? 1 : 0, '--verify')),
-        id === 'older' ? ['differs: the materialized view totals'] : []);
+      assert.deepStrictEqual(differences(await copier('bigtable', from, to, id).run(id === 'keeping' ? 1 : 0, '--verify')),
+        id === 'keeping' ? ['differs: the materialized view totals'] : []);
     });
   }
 }

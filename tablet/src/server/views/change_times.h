@@ -26,7 +26,7 @@ struct tab_change_times {
 struct tab_change_times *tab_change_times_new(uint64_t table);
 /* It may be NULL. */
 void tab_change_times_unref(struct tab_change_times *times);
-/* Asks the servers again if it is older than `age`. `mark_before_us` is as in ReadChangesRequest. */
+/* Asks the servers again if it is older than `age`. The time is as in ReadChangesRequest. */
 void tab_change_times_renew(struct tab_change_times *times, struct tab_server *server, ch_time age,
                             int64_t mark_before_us) CH_WAITS;
 /* The tablet that holds the row, or NULL. It is borrowed until the caller waits. */

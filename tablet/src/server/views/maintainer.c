@@ -150,7 +150,7 @@ static ch_time rest_of(const struct tab_maintainer *m)
     return (REST_MS + (ch_time)m->position.count) * CH_MS;
 }
 
-/* Moves on over the tablet that holds `start`, if its server has said that it has no new changes. */
+/* Moves on over the tablet that holds `start`, if its server has reported no new changes. */
 static bool skip_tablet(struct round *round, struct base_bytes start)
 {
     const struct tab_maintainer *m = round->m;

@@ -397,7 +397,7 @@ static CH_WAITS void play(void)
         ensure("ModifyColumnFamilies",
                family_request(TEXT("%c", "wsa"[i]),
                               i == 1 ? "'create':{'gcRule':{'union':{'rules':[{'maxNumVersions':"
-                                       "40},{'maxAge':'9600s'}]}}}"
+                                       "40},{'maxAge':'10800s'}]}}}"
                                      : "'create':{}"),
                BASE_OK);
     /* Most seeds begin at level 7. The others come to it with views that keep NULLs. */

@@ -1,4 +1,4 @@
-/* Which rows a materialized view keeps: by their NULLs, their size, and the times of their cells. */
+/* Which rows a materialized view keeps: by their NULLs, their size, and their cells' times. */
 #include <inttypes.h>
 #include <stdio.h>
 
