@@ -24,7 +24,7 @@ strata_part(audit PUBLIC_DEPS chassis_obs chassis_trust proto_strata_chassis)
 strata_part(sim PUBLIC_DEPS chassis_obs)
 strata_part(http PUBLIC_DEPS chassis_obs DEPS chassis_real PkgConfig::MICROHTTPD ZLIB::ZLIB Threads::Threads)
 strata_part(http2 PUBLIC_DEPS chassis_real DEPS PkgConfig::NGHTTP2 PkgConfig::OPENSSL)
-strata_part(rpc PUBLIC_DEPS chassis_audit chassis_usage chassis_real chassis_http chassis_http2 DEPS PkgConfig::OPENSSL proto_health proto_reflection proto_strata_chassis proto_wkt)
+strata_part(rpc PUBLIC_DEPS chassis_audit chassis_usage chassis_real chassis_http chassis_http2 DEPS PkgConfig::OPENSSL proto_health proto_reflection proto_rpc proto_strata_chassis proto_wkt)
 strata_part(names PUBLIC_DEPS chassis_rpc chassis_trust DEPS proto_strata_chassis proto_health PkgConfig::CRYPTO PkgConfig::JANSSON)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET GLOBAL libcurl)
 strata_part(s3 PUBLIC_DEPS chassis_env proto_strata_s3 DEPS PkgConfig::CURL PkgConfig::CRYPTO PkgConfig::EXPAT) # not in `chassis`: only its users load libcurl

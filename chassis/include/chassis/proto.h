@@ -28,6 +28,8 @@ struct ch_proto_file {
         descriptor; /* serialized google.protobuf.FileDescriptorProto, as written in the .proto */
     const struct ch_proto_file *const *imports;
     size_t import_count;
+    /* Every message that the file defines, the nested ones too. The list ends with NULL. */
+    const ProtobufCMessageDescriptor *const *messages;
 };
 
 /* One RPC method. Written by protoc-gen-strata. */

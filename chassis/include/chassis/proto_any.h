@@ -6,7 +6,8 @@
 #include "chassis/proto.h"
 
 /* As ch_proto_to_json, but an Any of one of `types` is written as "@type" and the fields of its
- * message. `types` ends with NULL, and has none with a JSON form of its own, such as Timestamp. */
+ * message. `types` ends with NULL. A type with a JSON form of its own, such as Timestamp, has that
+ * form in "value". */
 struct base_status ch_proto_to_json_typed(const ProtobufCMessage *message, bool enum_numbers,
                                           const ProtobufCMessageDescriptor *const *types,
                                           struct base_buf *out) BASE_MUST_CHECK;

@@ -6,7 +6,11 @@
  * The request is made from the body, the URL's query, and the path, which has the last word. Bodies
  * are proto3 JSON or application/x-protobuf, and the reply is in the request's format. A query
  * parameter that names no field is ignored, since clients add their own. Each request is a visit
- * (visit.h), so it needs the same credentials as the gRPC call. */
+ * (visit.h), so it needs the same credentials as the gRPC call.
+ *
+ * In JSON, an Any is written as "@type" and the fields of its message. That works for every type of
+ * the .proto files of the routes' services, of the files that those import, and of google.rpc's
+ * error details. So a service's file must import the types that its operations hold. */
 #ifndef CHASSIS_REST_H
 #define CHASSIS_REST_H
 
@@ -26,7 +30,8 @@ struct ch_rest_route {
 struct ch_rest_api {
     const struct ch_rest_route *routes; /* the first that matches counts */
     size_t route_count;
-    const ProtobufCMessageDescriptor *const *types; /* that an Any may hold (proto_any.h) */
+    /* Further types that an Any may hold, as in proto_any.h. Most APIs leave it NULL. */
+    const ProtobufCMessageDescriptor *const *types;
     /* Answers a request, which it may change. Both messages live in `arena`. */
     struct base_status (*run)(void *self, const struct ch_method *method, void *request,
                               struct base_arena *arena, void **reply) CH_WAITS_SLOT;

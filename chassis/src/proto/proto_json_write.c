@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proto_json.h"
+#include "proto_types.h"
 #include "proto_wire.h"
 
 #include "base/codec.h"
@@ -15,7 +16,7 @@
 struct writer {
     struct base_buf *out;
     bool enum_numbers;
-    const ProtobufCMessageDescriptor *const *types; /* that an Any may hold; may be NULL */
+    struct ch__type_resolver resolver;
     int depth;
 };
 
@@ -27,11 +28,24 @@ struct base_status ch_proto_to_json(const ProtobufCMessage *message, bool enum_n
     return ch_proto_to_json_typed(message, enum_numbers, NULL, out);
 }
 
+static const ProtobufCMessageDescriptor *find_listed(const void *types, struct base_bytes name)
+{
+    return ch__type_in_list(types, name);
+}
+
 struct base_status ch_proto_to_json_typed(const ProtobufCMessage *message, bool enum_numbers,
                                           const ProtobufCMessageDescriptor *const *types,
                                           struct base_buf *out)
 {
-    struct writer w = { out, enum_numbers, types, 0 };
+    struct ch__type_resolver resolver = { .find = find_listed, .self = types };
+    return ch__proto_to_json_resolved(message, enum_numbers, resolver, out);
+}
+
+struct base_status ch__proto_to_json_resolved(const ProtobufCMessage *message, bool enum_numbers,
+                                              struct ch__type_resolver resolver,
+                                              struct base_buf *out)
+{
+    struct writer w = { .out = out, .enum_numbers = enum_numbers, .resolver = resolver };
     size_t start = out->len;
     struct base_status status = write_message(&w, message);
     if (base_failed(status))
@@ -382,10 +396,21 @@ static const ProtobufCMessageDescriptor *type_find(const struct writer *w, struc
     size_t at = url.len;
     while (at > 0 && url.data[at - 1] != '/')
         at--;
-    for (size_t i = 0; at > 0 && w->types && w->types[i]; i++)
-        if (base_bytes_eq_str(base_bytes(url.data + at, url.len - at), w->types[i]->name))
-            return w->types[i];
-    return NULL;
+    if (at == 0 || !w->resolver.find)
+        return NULL;
+    return w->resolver.find(w->resolver.self, base_bytes(url.data + at, url.len - at));
+}
+
+/* Ends the object that "@type" has begun. A type with a JSON form of its own may be no object, so
+ * the JSON mapping puts that form into the member "value". */
+static struct base_status write_after_type(struct writer *w, const ProtobufCMessage *message)
+{
+    if (ch__wkt_of(message->descriptor) == CH__WKT_NONE)
+        return write_fields(w, message, ',');
+    base_buf_put_str(w->out, ",\"value\":");
+    BASE_TRY(write_message(w, message));
+    put_char(w->out, '}');
+    return BASE_STATUS_OK;
 }
 
 static struct base_status write_unpacked(struct writer *w, const ProtobufCMessageDescriptor *type,
@@ -395,7 +420,7 @@ static struct base_status write_unpacked(struct writer *w, const ProtobufCMessag
     ProtobufCMessage *message;
     struct base_status status = ch_proto_decode(type, bytes, &scratch, &message);
     if (!base_failed(status))
-        status = write_fields(w, message, ',');
+        status = write_after_type(w, message);
     base_arena_free(&scratch);
     return status;
 }

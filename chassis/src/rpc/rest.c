@@ -1,13 +1,15 @@
 /* rest.c: see chassis/rest.h. */
 #include "chassis/rest.h"
 
-#include "chassis/proto_any.h"
+#include "google/rpc/error_details.strata.h"
+
 #include "chassis/proto_lenient.h"
 #include "chassis/usage.h"
 #include "chassis/visit.h"
 #include "http/http_int.h"
 #include "proto/proto_slot.h"
 #include "proto/proto_text.h"
+#include "proto/proto_types.h"
 #include "rpc_server_int.h"
 
 #define JSON "application/json; charset=UTF-8"
@@ -153,6 +155,18 @@ static struct base_status request_read(const struct exchange *x, ProtobufCMessag
 
 /* ---- the reply ---- */
 
+/* Looks in the services of all routes, because GetOperation returns the types of other services.
+ * Any operation may fail, though no service imports the error details. */
+static const ProtobufCMessageDescriptor *type_find(const void *self, struct base_bytes name)
+{
+    const struct ch_rest_api *api = self;
+    const ProtobufCMessageDescriptor *type = ch__type_in_list(api->types, name);
+    for (size_t i = 0; !type && i < api->route_count; i++)
+        if (i == 0 || api->routes[i].service != api->routes[i - 1].service)
+            type = ch__type_in_file(api->routes[i].service->file, name);
+    return type ?: ch__type_in_file(&google__rpc__error_details__file, name);
+}
+
 /* A handler's reply may hold parts that are encoded already. For JSON it is decoded whole. */
 static struct base_status reply_write(const struct ch_rest_api *api, const struct exchange *x,
                                       const void *message, struct ch_http_reply *reply)
@@ -170,8 +184,9 @@ static struct base_status reply_write(const struct ch_rest_api *api, const struc
     struct base_status status =
         ch_proto_decode(x->method->reply, base_buf_bytes(&bytes), x->request->arena, &whole);
     bool numbers = strstr(query, "enum-encoding=int") || strstr(query, "enum-encoding%3Dint");
+    struct ch__type_resolver resolver = { .find = type_find, .self = api };
     if (!base_failed(status))
-        status = ch_proto_to_json_typed(whole, numbers, api->types, &reply->body);
+        status = ch__proto_to_json_resolved(whole, numbers, resolver, &reply->body);
     base_buf_free(&bytes);
     return status;
 }

@@ -199,6 +199,7 @@ struct base_status qry_for_client(struct qry_server *server, const char *name,
                                   struct base_status status) BASE_MUST_CHECK;
 void qry_rest_handle(void *server, const struct ch_http_request *request,
                      struct ch_http_reply *reply) CH_WAITS;
+extern const struct ch_rest_api qry_rest_api; /* the routes of that handler */
 
 /* The row and group of a complete key, in `arena`. */
 struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key);

@@ -4,7 +4,6 @@
 
 #include "google/datastore/admin/v1/datastore_admin.strata.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
-#include "google/firestore/admin/v1/operation.pb-c.h"
 
 #include "chassis/visit.h"
 #include "control.h"
@@ -72,31 +71,6 @@ static const struct ch_rest_route routes[] = {
     { "POST", "/v1/{name=" DATABASE "/operations/+}:cancel", "*", OPERATIONS(CANCEL_OPERATION) },
 };
 
-/* What the metadata and responses of operations hold. */
-static const ProtobufCMessageDescriptor *const operation_types[] = {
-    &google__datastore__admin__v1__export_entities_metadata__descriptor,
-    &google__datastore__admin__v1__export_entities_response__descriptor,
-    &google__datastore__admin__v1__import_entities_metadata__descriptor,
-    &google__datastore__admin__v1__index__descriptor,
-    &google__datastore__admin__v1__index_operation_metadata__descriptor,
-    &google__firestore__admin__v1__bulk_delete_documents_metadata__descriptor,
-    &google__firestore__admin__v1__bulk_delete_documents_response__descriptor,
-    &google__firestore__admin__v1__clone_database_metadata__descriptor,
-    &google__firestore__admin__v1__create_database_metadata__descriptor,
-    &google__firestore__admin__v1__database__descriptor,
-    &google__firestore__admin__v1__delete_database_metadata__descriptor,
-    &google__firestore__admin__v1__export_documents_metadata__descriptor,
-    &google__firestore__admin__v1__export_documents_response__descriptor,
-    &google__firestore__admin__v1__field__descriptor,
-    &google__firestore__admin__v1__field_operation_metadata__descriptor,
-    &google__firestore__admin__v1__import_documents_metadata__descriptor,
-    &google__firestore__admin__v1__index__descriptor,
-    &google__firestore__admin__v1__index_operation_metadata__descriptor,
-    &google__firestore__admin__v1__update_database_metadata__descriptor,
-    &google__protobuf__empty__descriptor,
-    NULL,
-};
-
 static CH_WAITS struct base_status run(void *self, const struct ch_method *called, void *request,
                                        struct base_arena *arena, void **reply)
 {
@@ -119,6 +93,12 @@ static CH_WAITS struct base_status run(void *self, const struct ch_method *calle
     return base_status_make(BASE_UNIMPLEMENTED, "unknown method %s", called->path);
 }
 
+const struct ch_rest_api qry_rest_api = {
+    .routes = routes,
+    .route_count = sizeof(routes) / sizeof(routes[0]),
+    .run = run,
+};
+
 static CH_WAITS struct base_status control(struct qry_server *server,
                                            const struct ch_http_request *request,
                                            struct ch_http_reply *reply)
@@ -137,11 +117,9 @@ static CH_WAITS struct base_status control(struct qry_server *server,
 
 void qry_rest_handle(void *self, const struct ch_http_request *request, struct ch_http_reply *reply)
 {
-    static const struct ch_rest_api api = { routes, sizeof(routes) / sizeof(routes[0]),
-                                            operation_types, run };
     struct qry_server *server = self;
     if (!qry_is_control(request)) {
-        ch_rest_serve(server->rpc, &api, server, request, reply);
+        ch_rest_serve(server->rpc, &qry_rest_api, server, request, reply);
         return;
     }
     struct base_status status = control(server, request, reply);

@@ -146,6 +146,7 @@ struct base_status tab_forward(struct tab_server *server, const struct ch_method
                                const void *request, ch_time deadline, struct base_arena *arena,
                                void **reply) CH_WAITS BASE_MUST_CHECK;
 struct ch_http_handler tab_rest_handler(void *server); /* the admin methods, by REST */
+extern const struct ch_rest_api tab_rest_api;          /* the routes of that handler */
 ch_unary_fn tab_on_mutate_row, tab_on_check_and_mutate, tab_on_read_modify_write, tab_on_read_row,
     tab_on_read_pages, tab_on_set_horizon, tab_on_write_run;
 ch_stream_fn tab_on_mutate_rows, tab_on_read_rows, tab_on_sample_row_keys;

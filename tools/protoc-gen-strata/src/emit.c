@@ -89,8 +89,21 @@ static void emit_descriptor(struct base_arena *arena, struct base_buf *out, cons
     base_buf_put_str(out, ";\n\n");
 }
 
+static void emit_messages(struct base_arena *arena, struct base_buf *out, const char *scope,
+                          gen_message *const *messages, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *full = gen_join(arena, scope, messages[i]->name);
+        base_buf_printf(out, "    &%s__descriptor,\n", gen_lower_name(arena, full));
+        emit_messages(arena, out, full, messages[i]->nested_type, messages[i]->n_nested_type);
+    }
+}
+
 static void emit_file(struct base_arena *arena, struct base_buf *out, const gen_file *file)
 {
+    base_buf_put_str(out, "static const ProtobufCMessageDescriptor *const file_messages[] = {\n");
+    emit_messages(arena, out, file->package, file->message_type, file->n_message_type);
+    base_buf_put_str(out, "    NULL,\n};\n\n");
     if (file->n_dependency) {
         base_buf_put_str(out, "static const struct ch_proto_file *const file_imports[] = {\n");
         for (size_t i = 0; i < file->n_dependency; i++)
@@ -105,7 +118,8 @@ static void emit_file(struct base_arena *arena, struct base_buf *out, const gen_
         "    .descriptor = { (const uint8_t *)file_descriptor, sizeof(file_descriptor) - 1 },\n");
     if (file->n_dependency)
         base_buf_put_str(out, "    .imports = file_imports,\n");
-    base_buf_printf(out, "    .import_count = %zu,\n};\n", file->n_dependency);
+    base_buf_printf(out, "    .import_count = %zu,\n", file->n_dependency);
+    base_buf_put_str(out, "    .messages = file_messages,\n};\n");
 }
 
 static bool is_idempotent(const gen_method *method)

@@ -116,31 +116,6 @@ static const struct ch_rest_route routes[] = {
     { "GET", "/v2/{name=operations/++}", NULL, OPERATIONS(GET_OPERATION) },
 };
 
-/* What the metadata and responses of operations hold. */
-static const ProtobufCMessageDescriptor *const operation_types[] = {
-    &google__bigtable__admin__v2__app_profile__descriptor,
-    &google__bigtable__admin__v2__authorized_view__descriptor,
-    &google__bigtable__admin__v2__backup__descriptor,
-    &google__bigtable__admin__v2__cluster__descriptor,
-    &google__bigtable__admin__v2__copy_backup_metadata__descriptor,
-    &google__bigtable__admin__v2__create_authorized_view_metadata__descriptor,
-    &google__bigtable__admin__v2__create_backup_metadata__descriptor,
-    &google__bigtable__admin__v2__create_cluster_metadata__descriptor,
-    &google__bigtable__admin__v2__create_instance_metadata__descriptor,
-    &google__bigtable__admin__v2__instance__descriptor,
-    &google__bigtable__admin__v2__optimize_restored_table_metadata__descriptor,
-    &google__bigtable__admin__v2__partial_update_cluster_metadata__descriptor,
-    &google__bigtable__admin__v2__restore_table_metadata__descriptor,
-    &google__bigtable__admin__v2__table__descriptor,
-    &google__bigtable__admin__v2__undelete_table_metadata__descriptor,
-    &google__bigtable__admin__v2__update_app_profile_metadata__descriptor,
-    &google__bigtable__admin__v2__update_authorized_view_metadata__descriptor,
-    &google__bigtable__admin__v2__update_cluster_metadata__descriptor,
-    &google__bigtable__admin__v2__update_instance_metadata__descriptor,
-    &google__bigtable__admin__v2__update_table_metadata__descriptor,
-    NULL,
-};
-
 static CH_WAITS struct base_status run(void *self, const struct ch_method *method, void *request,
                                        struct base_arena *arena, void **reply)
 {
@@ -148,6 +123,12 @@ static CH_WAITS struct base_status run(void *self, const struct ch_method *metho
     return tab_forward(server, method, request, ch_in(server->env, TAB_CALL_TIMEOUT_S * CH_S),
                        arena, reply);
 }
+
+const struct ch_rest_api tab_rest_api = {
+    .routes = routes,
+    .route_count = sizeof(routes) / sizeof(routes[0]),
+    .run = run,
+};
 
 static CH_WAITS struct base_status run_stats(void *self, const struct ch_method *method,
                                              void *request, struct base_arena *arena, void **reply)
@@ -175,7 +156,7 @@ static CH_WAITS void serve_stats(struct tab_server *server, struct ch_http_reque
     struct ch_method method = get.service->methods[get.method];
     const struct ch_service service = { get.service->name, &method, 1 };
     const struct ch_rest_route route = { get.verb, get.path, NULL, &service };
-    const struct ch_rest_api api = { &route, 1, operation_types, run_stats };
+    const struct ch_rest_api api = { .routes = &route, .route_count = 1, .run = run_stats };
     method.reply = &strata__tablet__v1__stats_view__descriptor;
     request.query = "";
     ch_rest_serve(server->rpc, &api, server, &request, reply);
@@ -184,13 +165,11 @@ static CH_WAITS void serve_stats(struct tab_server *server, struct ch_http_reque
 static CH_WAITS void handle(void *self, const struct ch_http_request *request,
                             struct ch_http_reply *reply)
 {
-    static const struct ch_rest_api api = { routes, sizeof(routes) / sizeof(routes[0]),
-                                            operation_types, run };
     struct tab_server *server = self;
     if (asks_for_stats(request))
         serve_stats(server, *request, reply);
     else
-        ch_rest_serve(server->rpc, &api, server, request, reply);
+        ch_rest_serve(server->rpc, &tab_rest_api, server, request, reply);
 }
 
 /* --allow-origin grants a web page only the Datastore endpoint. */

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "chassis/proto_any.h"
 #include "ok.h"
 #include "proto/proto_json.h"
+#include "proto/proto_types.h"
 #include "strata/test/v1/everything.strata.h"
 
 #define EVERYTHING (&strata__test__v1__everything__descriptor)
@@ -449,4 +451,42 @@ Test(proto_json, too_many_objects_are_refused_unparsed)
     base_status_free(&status);
     base_arena_free(&arena);
     base_buf_free(&text);
+}
+
+static const ProtobufCMessageDescriptor *find_in_file(const void *file, struct base_bytes name)
+{
+    return ch__type_in_file(file, name);
+}
+
+/* A REST client reads an operation's result from the fields beside "@type", so the bytes of an Any
+ * are shown only if its type is unknown. */
+Test(proto_json, an_any_of_a_known_type_shows_its_message)
+{
+    static const struct {
+        const char *type, *base64, *shown;
+    } cases[] = {
+        { "strata.test.v1.Everything", "cgF4", ",\"aString\":\"x\"" },
+        { "strata.test.v1.Everything.ByNameEntry", "CgFr", ",\"key\":\"k\"" },
+        { "google.protobuf.Duration", "CAM=", ",\"value\":\"3s\"" },
+        { "strata.test.v1.Every", "CAM=", ",\"value\":\"CAM=\"" },
+    };
+    const struct ch__type_resolver resolver = { .find = find_in_file,
+                                                .self = &strata__test__v1__everything__file };
+    struct base_arena arena = { 0 };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        const char *head = base_arena_printf(&arena, "{\"any\":{\"@type\":\"t/%s\"", cases[i].type);
+        const char *in = base_arena_printf(&arena, "%s,\"value\":\"%s\"}}", head, cases[i].base64);
+        const char *wanted = base_arena_printf(&arena, "%s%s}}", head, cases[i].shown);
+        struct base_buf resolved = { 0 }, listed = { 0 };
+        ProtobufCMessage *message;
+        OK(ch_proto_from_json(EVERYTHING, base_bytes_str(in), &arena, &message));
+        OK(ch__proto_to_json_resolved(message, false, resolver, &resolved));
+        cr_assert_str_eq(base_buf_keep_str(&arena, &resolved), wanted);
+
+        const ProtobufCMessageDescriptor *const types[] = { EVERYTHING, NULL };
+        OK(ch_proto_to_json_typed(message, false, types, &listed));
+        cr_assert_str_eq(base_buf_keep_str(&arena, &listed),
+                         strcmp(cases[i].type, EVERYTHING->name) == 0 ? wanted : in);
+    }
+    base_arena_free(&arena);
 }
