@@ -199,8 +199,8 @@ static struct base_status read_fields(struct reader *r, ProtobufCMessage *messag
 
 /* ---- the well-known types ---- */
 
-static struct base_status read_time(ProtobufCMessage *message, const json_t *json, bool duration,
-                                    const struct ch__json_path *path)
+struct base_status ch__json_time(ProtobufCMessage *message, const json_t *json, bool duration,
+                                 const struct ch__json_path *path)
 {
     const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
     int64_t *seconds = ch__slot_at(message, fields[0].offset);
@@ -217,7 +217,7 @@ static struct base_status read_timestamp(const struct reader *r, ProtobufCMessag
                                          const json_t *json, const struct ch__json_path *path)
 {
     json_t *strict = r->lenient ? ch__lenient_timestamp(json) : NULL;
-    struct base_status status = read_time(message, strict ? strict : json, false, path);
+    struct base_status status = ch__json_time(message, strict ? strict : json, false, path);
     json_decref(strict);
     return status;
 }
@@ -291,7 +291,7 @@ static struct base_status read_by_type(struct reader *r, ProtobufCMessage *messa
     case CH__WKT_TIMESTAMP:
         return read_timestamp(r, message, json, path);
     case CH__WKT_DURATION:
-        return read_time(message, json, true, path);
+        return ch__json_time(message, json, true, path);
     case CH__WKT_FIELD_MASK:
         return read_mask(r, message, json, path);
     case CH__WKT_STRUCT:

@@ -26,6 +26,10 @@ static inline struct base_bytes ch__json_text(const json_t *string)
  * an object's key that is given twice or has a NUL in it (jansson's limit). */
 struct base_status ch__json_parse(struct base_bytes json, json_t **tree) BASE_MUST_CHECK;
 
+/* proto_json_read.c. Sets a Timestamp, or else a Duration, from its JSON string. */
+struct base_status ch__json_time(ProtobufCMessage *message, const json_t *json, bool duration,
+                                 const struct ch__json_path *path) BASE_MUST_CHECK;
+
 /* proto_json_scalar.c. Sets the slot of a field of any type but message. */
 struct base_status ch__json_scalar(struct base_arena *arena, const ProtobufCFieldDescriptor *field,
                                    void *slot, const json_t *json,

@@ -80,16 +80,20 @@ struct base_status ch__proto_set_text(ProtobufCMessage *message, struct base_byt
         return ch__json_fail(&where, "not UTF-8");
     for (size_t i = 0; i < count && fields[i]->type == PROTOBUF_C_TYPE_MESSAGE; i++)
         message = ch__slot_message(ch__slot_add(message, fields[i], arena), fields[i], arena);
-    if (ch__wkt_of(message->descriptor) == CH__WKT_FIELD_MASK) {
+    enum ch__wkt wkt = ch__wkt_of(message->descriptor);
+    if (wkt == CH__WKT_FIELD_MASK) {
         mask_add(message, text, arena);
         return BASE_STATUS_OK;
     }
-    if (field->type == PROTOBUF_C_TYPE_MESSAGE)
+    bool is_message = field->type == PROTOBUF_C_TYPE_MESSAGE;
+    if (is_message && wkt != CH__WKT_TIMESTAMP && wkt != CH__WKT_DURATION)
         return ch__json_fail(&where, "a URL cannot hold a message");
     json_t *json = json_of(field, base_bytes_cstr(arena, text));
     BASE_ASSERT(json);
     struct base_status status =
-        ch__json_scalar(arena, field, ch__slot_add(message, field, arena), json, &where);
+        is_message
+            ? ch__json_time(message, json, wkt == CH__WKT_DURATION, &where)
+            : ch__json_scalar(arena, field, ch__slot_add(message, field, arena), json, &where);
     json_decref(json);
     return status;
 }
