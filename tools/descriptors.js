@@ -18,12 +18,12 @@ function protosUnder(dir, name) {
   });
 }
 
-// The bytes of a FileDescriptorSet.
-function compile(includes, files) {
+// The bytes of a FileDescriptorSet. `flags` are further flags of protoc.
+function compile(includes, files, flags = []) {
   const tmp = fs.mkdtempSync(path.join(os.tmpdir(), 'descriptors-'));
   try {
     const set = path.join(tmp, 'set');
-    execFileSync('protoc', [...includes.map((dir) => `-I${dir}`), `--descriptor_set_out=${set}`, ...files], { stdio: 'pipe' });
+    execFileSync('protoc', [...includes.map((dir) => `-I${dir}`), `--descriptor_set_out=${set}`, ...flags, ...files], { stdio: 'pipe' });
     return fs.readFileSync(set);
   } finally {
     fs.rmSync(tmp, { recursive: true });
@@ -44,8 +44,10 @@ function parseText(lines) {
   return block;
 }
 
-function filesOf(set) {
-  const text = execFileSync('protoc', ['--decode=google.protobuf.FileDescriptorSet', 'google/protobuf/descriptor.proto'],
+// An option that one of the files `extensions` defines gets its name, such as "[google.api.http]". Other options have only a number.
+function filesOf(set, includes = [], extensions = []) {
+  const text = execFileSync('protoc',
+    [...includes.map((dir) => `-I${dir}`), '--decode=google.protobuf.FileDescriptorSet', 'google/protobuf/descriptor.proto', ...extensions],
     { input: set, maxBuffer: 1 << 28, stdio: 'pipe' });
   return all(parseText(text.toString().split('\n').values()), 'file');
 }

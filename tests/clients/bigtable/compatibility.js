@@ -26,6 +26,11 @@ async function read(request) {
   return (await call('ReadRows', { table_name: table, ...request })).flatMap(reply => reply.chunks)
     .map(chunk => [`${key = chunk.row_key || key}=${chunk.value || ''}`, ...chunk.labels].join('#')).join(' ');
 }
+async function rest(method, path, body, code = 200) {
+  const reply = await fetch(`http://${process.env.BIGTABLE_EMULATOR_HOST}/v2/${path}`, { method, body: body && JSON.stringify(body) }), text = await reply.text();
+  same(reply.status, code, text);
+  return JSON.parse(text);
+}
 async function deletes(kind, name) {
   await call(`Delete${kind}`, { name, ignore_warnings: true });
   await refuses(5, null, () => call(`Get${kind}`, { name }));
@@ -63,11 +68,6 @@ const sections = {
       await deletes('AppProfile', name);
     }, 'routes requests by them'],
     ['REST', 'All admin methods are also served by REST, at Google\'s URLs.', async () => {
-      const rest = async (method, path, body, code = 200) => {
-        const reply = await fetch(`http://${process.env.BIGTABLE_EMULATOR_HOST}/v2/${path}`, { method, body: body && JSON.stringify(body) }), text = await reply.text();
-        same(reply.status, code, text);
-        return JSON.parse(text);
-      };
       const { name } = await rest('POST', `${instance}/appProfiles?appProfileId=rest&ignoreWarnings=true`, { multiClusterRoutingUseAny: {} });
       const updated = await rest('PATCH', `${name}?updateMask=description,multiClusterRoutingUseAny`, { description: 'new', multiClusterRoutingUseAny: {} });
       same([(await rest('GET', updated.name)).response.description, (await call('GetAppProfile', { name })).description], ['new', 'new']);
@@ -83,6 +83,14 @@ const sections = {
       for (const made of [`${cluster}/backups/rest`, tableOf('rest')]) await rest('DELETE', made);
       await rest('GET', `${instance}/things`, undefined, 404);
     }],
+    ['GetOperation', 'By REST, an operation\'s metadata and response are JSON objects with `@type`. ListOperations, CancelOperation and DeleteOperation are UNIMPLEMENTED.', async () => {
+      const { name } = await call('CreateLogicalView', { parent: instance, logical_view_id: 'rest', logical_view: { query: 'SELECT 1 AS n' } });
+      const { metadata, response } = await rest('GET', name);
+      same([metadata.originalRequest.logicalViewId, response['@type'], response.query], ['rest', 'type.googleapis.com/google.bigtable.admin.v2.LogicalView', 'SELECT 1 AS n']);
+      for (const [method, path] of [['GET', `operations/${project}/operations`], ['POST', `${name}:cancel`], ['DELETE', name]]) await rest(method, path, undefined, 501);
+      same((await call('GetOperation', { name })).done, true);
+      await deletes('LogicalView', response.name);
+    }, 'lists operations'],
     ['ListHotTablets', 'Lists the instance\'s busiest tablets.', async () => same((await call('ListHotTablets', { parent: 'projects/clusters/instances/compat/clusters/c' })).hot_tablets, [])],
     ['CreateLogicalView UpdateLogicalView GetLogicalView ListLogicalViews DeleteLogicalView',
       '[Logical views](../guide/sql.md#logical-views) are checked when they are written, and have an etag and deletion protection.', async () => {
@@ -164,7 +172,11 @@ const sections = {
       await call('DeleteTable', { name });
     }],
     ['CreateSchemaBundle UpdateSchemaBundle GetSchemaBundle ListSchemaBundles DeleteSchemaBundle',
-      'UNIMPLEMENTED.', () => allRefuse(/SchemaBundle/, /SchemaBundle/, { parent: table, name: table }), 'keeps schema bundles'],
+      'UNIMPLEMENTED.', async () => {
+      await allRefuse(/SchemaBundle/, /SchemaBundle/, { parent: table, name: table });
+      await rest('GET', `${table}/schemaBundles`, undefined, 501);
+      assert.match((await rest('POST', `${table}/schemaBundles/b:getIamPolicy`, {}, 404)).error.message, /^Schema bundle not found/);
+    }, 'keeps schema bundles'],
   ],
   Data: [
     ['PingAndWarm', 'Answers at once.', () => call('PingAndWarm', { name: instance })],
@@ -294,6 +306,22 @@ const sections = {
       await update({ deletion_protection: false });
       await deletes('MaterializedView', view);
     }],
+    ['SetIamPolicy GetIamPolicy TestIamPermissions', 'A view has its own IAM policy, which is only stored, and is deleted with the view.', async () => {
+      const permissions = ['bigtable.materializedViews.get'], query = 'SELECT _key, COUNT(*) AS n FROM t GROUP BY 1';
+      const byGrpc = (method, request) => call(`BigtableInstanceAdmin.${method}`, { resource: view, ...request });
+      const byRest = (method, request) => rest('POST', `${view}:${method[0].toLowerCase()}${method.slice(1)}`, request);
+      const bindings = [{ role: 'roles/bigtable.reader', members: ['user:view@example.com'] }];
+      for (const iam of [byGrpc, byRest]) {
+        await materialize(query);
+        same((await iam('GetIamPolicy')).bindings ?? [], []);
+        await iam('SetIamPolicy', { policy: { bindings } });
+        for (const reader of [byGrpc, byRest]) same((await reader('GetIamPolicy')).bindings, bindings);
+        same(await iam('TestIamPermissions', { permissions }), { permissions });
+        await deletes('MaterializedView', view);
+        await refuses(5, /Materialized view not found/, () => byGrpc('GetIamPolicy'));
+        await rest('POST', `${view}:setIamPolicy`, { policy: { bindings } }, 404);
+      }
+    }, 'enforces the policy'],
   ],
   'Further calls of the HBase adapter': [
     ['SampleRowKeys', 'Samples include the initial splits, and end with the empty key. The adapter shows them as regions.', async () =>
@@ -361,7 +389,7 @@ module.exports = async () => {
       called.clear();
       await check(`Bigtable: ${words}`, async () => {
         await run();
-        same(fields.filter(field => field !== 'REST' && !ours(called).map(short).includes(field)), [], 'the check does not call them');
+        same(fields.filter(field => field !== 'REST' && ![...called].map(short).includes(field)), [], 'the check does not call them');
       });
       for (const name of ours(called)) if (fields.includes(short(name))) missing.delete(name);
       page.at(-1).rows.push({ fields, words, differs });

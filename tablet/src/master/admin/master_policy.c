@@ -22,6 +22,9 @@ static CH_WAITS struct base_status check_resource(struct tab_admin *admin, struc
     void *found;
     if (tab_name_has(name, TAB_CLUSTER_PARTS, TAB_VIEWS_PART))
         return tab_get_view(admin, &view, &found);
+    if (tab_name_has(name, TAB_CLUSTER_PARTS, "/schemaBundles/")) /* none can be created */
+        return base_status_make(BASE_NOT_FOUND, "Schema bundle not found: %s",
+                                base_bytes_show(admin->arena, name, 300));
     if (tab_name_has(name, TAB_INSTANCE_PARTS, TAB_LOGICAL_VIEWS_PART))
         return tab_resource_get(admin, &tab_logical_views, name, &instance);
     if (tab_table_role(name) != TAB_PLAIN_TABLE)

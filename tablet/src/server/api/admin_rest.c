@@ -108,12 +108,16 @@ static const struct ch_rest_route routes[] = {
 
     POLICY(TABLES, TABLE),
     POLICY(TABLES, TABLE "/authorizedViews/+"),
+    POLICY(TABLES, TABLE "/schemaBundles/+"),
     POLICY(TABLES, CLUSTER "/backups/+"),
     POLICY(INSTANCES, INSTANCE),
     POLICY(INSTANCES, INSTANCE "/logicalViews/+"),
+    POLICY(INSTANCES, INSTANCE "/materializedViews/+"),
 
     { "GET", "/v2/{name=operations/projects/++}/operations", NULL, OPERATIONS(LIST_OPERATIONS) },
     { "GET", "/v2/{name=operations/++}", NULL, OPERATIONS(GET_OPERATION) },
+    { "DELETE", "/v2/{name=operations/++}", NULL, OPERATIONS(DELETE_OPERATION) },
+    { "POST", "/v2/{name=operations/++}:cancel", "*", OPERATIONS(CANCEL_OPERATION) },
 };
 
 static CH_WAITS struct base_status run(void *self, const struct ch_method *method, void *request,
