@@ -130,6 +130,18 @@ static CH_WAITS struct base_status use_stored(const struct tab_catalog *catalog,
     return status;
 }
 
+/* Turns the NOT_FOUND of a lookup of `id` into the error that the query's API gives. */
+static struct base_status for_api(const struct tab_catalog *catalog, struct base_bytes id,
+                                  struct base_status status)
+{
+    enum { ID_SHOWN_MAX = 300 }; /* more than any valid ID has */
+    if (status.code != BASE_NOT_FOUND || !catalog->for_data_api)
+        return status;
+    base_status_free(&status);
+    return base_status_make(BASE_INVALID_ARGUMENT, "Table not found: %s",
+                            base_bytes_show(catalog->arena, id, ID_SHOWN_MAX));
+}
+
 /* Tables and views share their IDs, so the order of the lookups only decides their cost. The
  * limit on a query's depth ends the loop. */
 struct base_status tab_catalog_resolve(const struct tab_catalog *catalog, struct sql_query *query,
@@ -146,11 +158,23 @@ struct base_status tab_catalog_resolve(const struct tab_catalog *catalog, struct
                                     BASE_FMT(id));
         BASE_TRY(read_view(catalog, id, &view));
         if (!view) {
-            struct base_status status = use_stored(catalog, id, query, table);
+            struct base_status status = for_api(catalog, id, use_stored(catalog, id, query, table));
             return reader.len ? base_status_wrap(status, "Logical view %.*s", BASE_FMT(reader))
                               : status;
         }
         sql_expand_view(query, ch_bytes_of(view->query));
     }
     return BASE_STATUS_OK;
+}
+
+struct base_status tab_catalog_recheck(const struct tab_catalog *catalog, struct sql_table table)
+{
+    Strata__Tablet__V1__TableMeta *meta;
+    const uint8_t *slash = memrchr(table.name.data, '/', table.name.len);
+    BASE_ASSERT(slash);
+    struct base_bytes id =
+        base_bytes(slash + 1, table.name.len - (size_t)(slash + 1 - table.name.data));
+    return for_api(catalog, id,
+                   tab_meta_get_table(catalog->metadata, table.name, catalog->deadline,
+                                      catalog->arena, &meta, NULL));
 }

@@ -21,12 +21,19 @@ struct tab_catalog {
     void *self;
     /* The ID of the view whose query this is, or empty. A view must not read itself. */
     struct base_bytes view;
+    /* The query is one of PrepareQuery or ExecuteQuery. There Google's service treats a missing
+     * table like any other unknown name, as INVALID_ARGUMENT with "Table not found: ID". The admin
+     * API keeps NOT_FOUND, by which a restore knows that a view must wait for another one. */
+    bool for_data_api;
 };
 
 /* Expands the query's views, and describes its table for sql_compile. An error in a view's query is
- * left in `query`. NOT_FOUND: there is no such table or view. */
+ * left in `query`. NOT_FOUND, but see `for_data_api`: there is no such table or view. */
 struct base_status tab_catalog_resolve(const struct tab_catalog *catalog, struct sql_query *query,
                                        struct sql_table *table) CH_WAITS BASE_MUST_CHECK;
+/* Fails as tab_catalog_resolve does if the table that it has described was deleted since. */
+struct base_status tab_catalog_recheck(const struct tab_catalog *catalog,
+                                       struct sql_table table) CH_WAITS BASE_MUST_CHECK;
 /* Describes the table with this ID. NOT_FOUND: there is none, though there may be a view. */
 struct base_status tab_catalog_table(const struct tab_catalog *catalog, struct base_bytes id,
                                      struct sql_table *table) CH_WAITS BASE_MUST_CHECK;

@@ -242,6 +242,10 @@ const sections = {
       assert(replies[0].results.proto_rows_batch.batch_data.includes('1,2,3'));
       same([unprepared[0].metadata, unprepared[1].results.proto_rows_batch], [metadata, replies[0].results.proto_rows_batch]);
     }],
+    ['PrepareQuery ExecuteQuery', 'A query of a table or view that does not exist gets INVALID_ARGUMENT, with `Table not found: NAME`.', async () => {
+      for (const method of ['PrepareQuery', 'ExecuteQuery'])
+        await refuses(3, /^3 INVALID_ARGUMENT: Table not found: no-where$/, () => call(method, { instance_name: instance, query: 'SELECT * FROM `no-where`' }));
+    }],
     ['PrepareQuery', '[Parts of GoogleSQL](../guide/sql.md#what-is-missing) get UNIMPLEMENTED: window functions, pipe syntax, geography, protocol buffers, RAND, NORMALIZE, '
       + 'ORDER BY inside an aggregate, and some rarer forms.', async () => {
       for (const [query, name] of [['SELECT RANK() OVER (ORDER BY _key) FROM t', /window/], ['FROM t |> LIMIT 1', /Pipe/], ['SELECT ST_GEOGPOINT(0, 0)', /ST_GEOGPOINT/],

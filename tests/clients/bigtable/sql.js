@@ -44,6 +44,7 @@ async function command() {
     assert.match(fails(/failed after \d+ rows.*zero/, '--json', "SELECT _key, f, DIV(1, IF(_key = 't2000', 0, 1)) FROM my-towns"), /^{"_key": "t0000".*\n[^]*}\n$/);
     fails(/cluster itself/, '--project', 'strata', '--instance', 'strata', 'SELECT * FROM txdata');
     fails(/empty/, ' ');
+    fails(/^strata: .*Table not found: nowhere\n$/, 'SELECT * FROM nowhere');
     const piped = sink => spawnSync('bash', ['-o', 'pipefail', '-c', `"$STRATA" sql --json 'SELECT * FROM my-towns' ${sink}`], { encoding: 'utf8' });
     assert.deepStrictEqual(['| head -1', '>/dev/full'].map(piped).map(({ status, stderr }) => [status, /standard output/.test(stderr)]), [[0, false], [1, true]]);
     await bigtable.instance('other').table('t').create({ families: ['f'] });
@@ -106,7 +107,7 @@ async function main() {
     assert.deepStrictEqual(await sql("SELECT STRING(TIMESTAMP '2024-01-15 09:00:00 America/New_York', 'Asia/Tokyo')"), ['2024-01-15 23:00:00+09']));
 
   await check('errors say what is wrong', async () => {
-    await refuses(5, /Table not found.*nowhere/, () => prepare('SELECT * FROM nowhere'));
+    await refuses(3, /: Table not found: nowhere$/, () => prepare('SELECT * FROM nowhere'));
     await refuses(12, /UNION is not supported/, () => prepare('SELECT 1 UNION ALL SELECT 2'));
     await refuses(3, /TO_INT64 needs 8 bytes/, () => raw("SELECT TO_INT64(f['land']) FROM my-towns"));
     const { prepared_query } = await call('PrepareQuery', { instance_name: instance.name, query: 'SELECT * FROM my-towns' });
@@ -123,7 +124,7 @@ async function main() {
     await call('UpdateLogicalView', { logical_view: { name, query: query("UPPER(f['land'])") } });
     assert.deepStrictEqual(texts(await execute(statement, { town })), ['L6']);
     await call('DeleteLogicalView', { name });
-    await assert.rejects(execute(statement, { town }), /NOT_FOUND/);
+    await assert.rejects(execute(statement, { town }), /INVALID_ARGUMENT: Table not found: lands/);
   });
 
   await command();

@@ -88,7 +88,7 @@ async function deletion({ admin, sql, parent, table, nameOf }, strata) {
     await refuses(9, /protect/, () => admin.deleteMaterializedView({ name }));
     await protect(false);
     for (const one of await list()) await admin.deleteMaterializedView({ name: one });
-    await refuses(5, /totals/, () => sql('SELECT * FROM totals'));
+    await refuses(3, /Table not found: totals$/, () => sql('SELECT * FROM totals'));
     assert.doesNotMatch(await strata('status'), /materialized/i);
     await table.delete();
   });

@@ -51,7 +51,8 @@ async function methods() {
       assert.strictEqual((await api(method, request)).error.status, 'PERMISSION_DENIED');
     for (const name of ['METADATA', '', `${instance}/tables/METADATA`])
       assert.match((await api('BrowseRows', { table: name })).error.status, /INVALID_ARGUMENT|NOT_FOUND/);
-    assert.strictEqual((await api('RunSql', { instance, query: 'SELECT * FROM METADATA' })).error.status, 'NOT_FOUND');
+    const { status, message } = (await api('RunSql', { instance, query: 'SELECT * FROM METADATA' })).error;
+    assert.deepStrictEqual([status, message], ['INVALID_ARGUMENT', 'Table not found: METADATA']);
   });
   await check('each key that is shown finds its own row, and a prefix or start may be any bytes', async () => {
     const keys = async request => (await api('BrowseRows', { table: odd, ...request })).rows?.map(row => row.key) ?? [];

@@ -34,6 +34,15 @@ module.exports = async () => {
     for (const instance of ['../..', 'a\0', 'a'.repeat(5000)])
       await refuses(c.INVALID_ARGUMENT, /parent/, () => c.bigtable(rival, 'CreateTable', { parent: `projects/rival/instances/${instance}`, tableId: 't' }));
   });
+  await check("SQL does not tell whether another project has a table", async () => {
+    for (const method of ['PrepareQuery', 'ExecuteQuery']) {
+      for (const id of ['secret', 'nowhere']) {
+        const ask = project => c.bigtable(rival, method, { instanceName: `projects/${project}/instances/main`, query: `SELECT * FROM ${id}` });
+        await refuses(c.PERMISSION_DENIED, /may not use project shop/, () => ask('shop'));
+        await refuses(c.INVALID_ARGUMENT, new RegExp(`: Table not found: ${id}$`), () => ask('rival'));
+      }
+    }
+  });
   await check("the caller's project in another field is no pass", async () => {
     await refuses(c.PERMISSION_DENIED, /names no project/, () => c.bigtable(rival, 'ListInstances', { parent: 'projects', pageToken: 'projects/rival' }));
     await refuses(c.PERMISSION_DENIED, /names no project/, () => c.bigtable(rival, 'MutateRow', { tableName: 'METADATA', appProfileId: 'projects/rival' }));

@@ -97,12 +97,20 @@ static const struct tab_schema *cached_schema(void *self, struct base_bytes name
     return schema;
 }
 
+static struct tab_catalog catalog_of(const struct execution *run)
+{
+    return (struct tab_catalog){ .metadata = run->server->store.metadata,
+                                 .instance = run->instance,
+                                 .deadline = tab_call_deadline(run->server, run->call),
+                                 .arena = ch_call_arena(run->call),
+                                 .cached = cached_schema,
+                                 .self = run->server,
+                                 .for_data_api = true };
+}
+
 static CH_WAITS struct base_status find_table(struct execution *run, struct sql_table *table)
 {
-    struct tab_catalog catalog = {
-        run->server->store.metadata, run->instance, tab_call_deadline(run->server, run->call),
-        ch_call_arena(run->call),    cached_schema, run->server
-    };
+    struct tab_catalog catalog = catalog_of(run);
     BASE_TRY(breathe(run));
     return tab_catalog_resolve(&catalog, run->query, table);
 }
@@ -262,6 +270,24 @@ static CH_WAITS struct base_status read_table(struct execution *run)
     return status;
 }
 
+/* A read gets NOT_FOUND if the table was deleted after the query had found it, but also if only a
+ * family was dropped. METADATA tells these cases apart, so that a missing table always has the same
+ * error. */
+static CH_WAITS struct base_status explain_read(const struct execution *run, struct sql_table table,
+                                                struct base_status of_read)
+{
+    if (of_read.code != BASE_NOT_FOUND)
+        return of_read;
+    struct tab_catalog catalog = catalog_of(run);
+    struct base_status of_table = tab_catalog_recheck(&catalog, table);
+    if (!base_failed(of_table))
+        return of_read;
+    if (of_table.code == BASE_INVALID_ARGUMENT)
+        ch_sim_probe(run->server->env, "sql table deleted during the read");
+    base_status_free(&of_read);
+    return of_table;
+}
+
 static CH_WAITS struct base_status execute(struct execution *run,
                                            const Google__Bigtable__V2__ExecuteQueryRequest *request)
 {
@@ -284,7 +310,7 @@ static CH_WAITS struct base_status execute(struct execution *run,
         BASE_TRY(ch_call_send(run->call, &response));
     }
     BASE_TRY(drive(run));
-    return run->hungry ? read_table(run) : BASE_STATUS_OK;
+    return run->hungry ? explain_read(run, table, read_table(run)) : BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status on_execute(void *self, struct ch_call *call)

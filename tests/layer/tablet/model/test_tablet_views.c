@@ -128,8 +128,8 @@ static CH_WAITS void reading(void)
     expect("ExecuteQuery", query_of("SELECT c FROM v"), BASE_INVALID_ARGUMENT,
            "Logical view v: Unrecognized name: f* ?at 1:15?");
     ok("DeleteTable", "{'name':'" CELL_TABLE "'}");
-    expect("ExecuteQuery", query_of("SELECT c FROM last-two"), BASE_NOT_FOUND,
-           "Logical view v: Table not found: " CELL_TABLE);
+    expect("ExecuteQuery", query_of("SELECT c FROM last-two"), BASE_INVALID_ARGUMENT,
+           "Logical view v: Table not found: t");
     create_table("t", BASE_OK, "*");
     gives("SELECT c FROM last-two", "");
 }
@@ -137,6 +137,67 @@ static CH_WAITS void reading(void)
 Test(tablet_views, a_view_reads_tables_and_views_as_they_are_now)
 {
     run(reading, "5");
+}
+
+static CH_WAITS void missing_tables(void)
+{
+    const char *methods[] = { "PrepareQuery", "ExecuteQuery" };
+    for (size_t i = 0; i < 2; i++) {
+        expect(methods[i], query_of("SELECT * FROM T"), BASE_INVALID_ARGUMENT,
+               "Table not found: T");
+        expect(methods[i], query_of("SELECT * FROM (SELECT 1 FROM `no-where`)"),
+               BASE_INVALID_ARGUMENT, "Table not found: no-where");
+    }
+    const Google__Bigtable__V2__PrepareQueryResponse *prepared =
+        expect("PrepareQuery", query_of(CELLS), BASE_OK, "*").replies[0];
+    ok("DeleteTable", "{'name':'" CELL_TABLE "'}");
+    for (size_t i = 0; i < cell->server_count; i++)
+        expect("ExecuteQuery",
+               TEXT("{'instanceName':'" CELL_INSTANCE "','preparedQuery':%s}",
+                    ask_bytes(ch_bytes_of(prepared->prepared_query), &arena)),
+               BASE_INVALID_ARGUMENT, "Table not found: t");
+    expect("ReadRows", "{'tableName':'" CELL_TABLE "'}", BASE_NOT_FOUND, "*");
+    create("v", CELLS, BASE_NOT_FOUND, "Table not found: " CELL_TABLE);
+}
+
+/* Google's integrations recognize a missing table in SQL by this code and text. The other methods
+ * keep NOT_FOUND, and a restore relies on that when it creates logical views. */
+Test(tablet_views, a_query_of_a_missing_table_is_an_invalid_argument)
+{
+    run(missing_tables, "5");
+}
+
+static void query_until_refused(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct answer answer = { BASE_OK };
+    for (size_t turn = 0; answer.code == BASE_OK; turn++)
+        answer = ask(cell, turn % cell->server_count, "ExecuteQuery", query_of(CELLS), &arena);
+    cr_assert(answer.code == BASE_INVALID_ARGUMENT &&
+                  strcmp(answer.error, "Table not found: t") == 0,
+              "%d %s", answer.code, answer.error);
+}
+
+static CH_WAITS void deleting_under_queries(void)
+{
+    enum { ROUNDS = 5, READERS = 8 };
+    for (int round = 0; round < ROUNDS; round++) {
+        struct ch_gate readers;
+        ch_gate_init(&readers, ch_sim_tester_env(cell->sim), "readers");
+        for (int i = 0; i < READERS; i++)
+            cr_assert(!base_failed(ch_gate_spawn(&readers, "reader", query_until_refused, NULL)));
+        ok("DeleteTable", "{'name':'" CELL_TABLE "'}");
+        ch_gate_join_always(&readers);
+        create_table("t", BASE_OK, "*");
+    }
+    cr_assert_gt(ch_sim_probe_count(cell->sim, "sql table deleted during the read"), 0);
+}
+
+/* A query first finds its table and then reads it. A deletion between these steps must give the
+ * same error as an earlier one. */
+Test(tablet_views, a_table_that_is_deleted_under_a_query_is_missing_too)
+{
+    run(deleting_under_queries, "5");
 }
 
 static CH_WAITS void refusals(void)
@@ -202,7 +263,8 @@ static CH_WAITS void managing(void)
        "{'resource':'" VIEWS "v','policy':{'bindings':[{'role':'r','members':['ada']}]}}");
     expect("DeleteLogicalView", "{'name':'" VIEWS "v','etag':'old'}", BASE_ABORTED, "*");
     ok("DeleteLogicalView", "{'name':'" VIEWS "v'}");
-    expect("ExecuteQuery", query_of("SELECT * FROM v"), BASE_NOT_FOUND, "*");
+    expect("ExecuteQuery", query_of("SELECT * FROM v"), BASE_INVALID_ARGUMENT,
+           "Table not found: v");
     create("v", "SELECT 1", BASE_OK, "*");
     expect("GetIamPolicy", "{'resource':'" VIEWS "v'}", BASE_OK, "{'etag':*='}");
 
