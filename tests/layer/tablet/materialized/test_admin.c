@@ -197,7 +197,8 @@ static CH_WAITS void managing(void)
          "{'resource':'" VIEWS "v','policy':{'bindings':[{'role':'r','members':['ada']}]}}");
     expect("DeleteMaterializedView", "{'name':'" VIEWS "v','etag':'old'}", BASE_ABORTED, "*");
     CALL("DeleteMaterializedView", "{'name':'" VIEWS "v'}");
-    expect("ExecuteQuery", query_request("SELECT * FROM v"), BASE_NOT_FOUND, "*");
+    expect("ExecuteQuery", query_request("SELECT * FROM v"), BASE_INVALID_ARGUMENT,
+           "Table not found: v");
     mutate("a", set_cell("f:x", 0, "p"));
     shows("w", "p a ");
     OK(ch_fault_set(cell->masters[0].env, "view_complete", "fail:2"));
