@@ -186,15 +186,18 @@ static CH_WAITS bool read_block(cursor_t *cursor, uint64_t offset, void *data, s
     } else if (!join_fetch(file, offset, data, len)) {
         if (!plan_ahead(cursor, offset, len))
             return fetch(cursor, offset, data, len, tab_block_is_whole);
-        if (!fetch(cursor, offset, ahead->data.data, ahead->data.len, is_checked_later)) {
-            /* The lost bytes may belong to a later block, which the reader may never need. */
+        if (!fetch(cursor, ahead->offset, ahead->data.data, ahead->data.len, is_checked_later)) {
+            /* The lost bytes may belong to another block, which the reader may never need. */
             cursor->base.status = base_status_unless(cursor->base.status, BASE_DATA_LOSS);
             tab_ahead_drop(ahead);
             return !base_failed(cursor->base.status) &&
                    fetch(cursor, offset, data, len, tab_block_is_whole);
         }
         tab_ahead_get(ahead, offset, data, len);
-        stock(cursor);
+        if (ahead->offset < offset)
+            ch_sim_probe(file->shelf->env, "tablet read ahead backwards");
+        else
+            stock(cursor);
     }
     return tab_block_is_whole(base_bytes(data, len)) ||
            fetch(cursor, offset, data, len, tab_block_is_whole);
@@ -286,6 +289,7 @@ bool tab__block_enter(cursor_t *cursor, size_t number)
         tab__block_leave(cursor);
         return false;
     }
+    tab_ahead_visit(&cursor->ahead, handle->offset, handle->len);
     if (cursor->fill_cache)
         block_note_use(cursor, handle);
     tab_entries_open(&cursor->entries, cursor->block->contents);

@@ -34,6 +34,7 @@ static const char *const shortcuts[] = {
     "tablet block cached decompressed",
     "tablet block in memory",
     "tablet block was read ahead",
+    "tablet read ahead backwards",
     "strata_tablet_blocks_prefetched_total", /* blocks that were read ahead go into the cache */
     "strata_tablet_blocks_scanned_total",    /* a long scan's blocks are cold */
     "tablet fetch shared",
