@@ -11,7 +11,10 @@ enum {
     TAB_DROPPED_PERCENT = 5, /* less, because a user who drops data expects the space back */
     TAB_TIDY_S = 10,
     TAB_SETTLED_S = 60,
-    TAB_DELETED_S = 24 * 3600,
+    /* Deleted data leaves the files within a day. A deletion may spend the first hour in a
+     * memtable, where no rule sees it, and the last hour is left for the merge. */
+    TAB_UNFLUSHED_S = 3600,
+    TAB_DELETED_S = 24 * 3600 - TAB_UNFLUSHED_S - 3600,
     TAB_UNTOUCHED_S = 30 * 24 * 3600
 };
 

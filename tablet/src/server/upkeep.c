@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "chassis/background.h"
+#include "chassis/clock.h"
 #include "chassis/tick.h"
 #include "server/api/billing.h"
 #include "server/store/horizons.h"
@@ -283,6 +284,19 @@ static void flush_settled(struct tab_server *server)
     }
 }
 
+/* A tablet with a trickle of writes never settles, and takes days to fill its memtable. But a
+ * deletion frees no space until it is in a file. */
+static void flush_aged(struct tab_server *server)
+{
+    int64_t due_us = ch_expiry_us(server->env) - TAB_UNFLUSHED_S * 1000000LL;
+    for (size_t i = 0; i < server->tablet_count; i++) {
+        struct tab_tablet *tablet = server->tablets[i];
+        if (tablet->memtable_us <= due_us && tablet->written_seq > tablet->flushed_seq &&
+            tab_tablet_may_flush(tablet))
+            tablet->want_flush = true;
+    }
+}
+
 /* While a tablet's new record is only in the log, damage of the log takes the tablet back to its
  * old files. So METADATA, and then the root, are flushed before the blockstore frees those. */
 static void flush_metadata(struct tab_server *server)
@@ -444,6 +458,7 @@ static void keeper(void *arg)
             tab_maintainer_start(server, server->tablets[i]); /* there may have been no fiber */
         }
         server->store.compactions.backlog = tab_pace_tick(server->tablets, server->tablet_count);
+        flush_aged(server);
         trim_log(server);
         tidy(server);
         if (second % TAB_SETTLED_S == 0)

@@ -191,6 +191,7 @@ struct tab_tablet {
     uint64_t settled_files; /* its work names no new file up to this number */
     uint64_t written_seq;   /* of its last record that was not a mark (changes/record.h) */
     uint64_t settling_seq;  /* its written_seq when upkeep last looked whether it is idle */
+    int64_t memtable_us;    /* Its newest memtable got its first record at this time. */
 };
 
 struct tab_tablet *tab_tablet_ref(struct tab_tablet *tablet);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "server/changes/record.h"
+#include "chassis/clock.h"
 #include "chassis/trace.h"
 #include "log/log_format.h"
 #include "tablet.h"
@@ -102,6 +103,8 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
 {
     struct tab_memtable *memtable = tablet->view->memtables[0];
     uint64_t last = seq, entries = tab_memtable_entries(memtable);
+    if (tab_memtable_empty(memtable))
+        tablet->memtable_us = ch_expiry_us(tablet->store->env);
     if (kind == TAB_RECORD_RANGE) {
         add_range(tablet, seq, body);
         memtable = tablet->view->memtables[0];
