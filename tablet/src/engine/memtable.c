@@ -304,6 +304,38 @@ static void iter_skip_older(struct tab_iter *base, uint64_t seq)
     show(iter, at);
 }
 
+/* The cursor has searched for `key`, and found a node that is older than `seq`. Returns the first
+ * node on that search's path from which all entries up to `key` are older too. The links of the
+ * head have no bounds. */
+static struct node *first_of_older(const struct memtable_iter *iter, struct base_bytes key,
+                                   uint64_t seq)
+{
+    struct node *first = iter->finger[0];
+    for (int level = 1; level < iter->levels; level++) {
+        struct node *at = iter->finger[level];
+        /* A put may have shortened the link since the path was found. */
+        if (at == iter->memtable->head || NEWEST(at, level) >= seq ||
+            is_before(NEXT(at, level), key))
+            break;
+        first = at;
+    }
+    return first;
+}
+
+static void iter_skip_older_backwards(struct tab_iter *base, uint64_t seq, struct base_bytes key)
+{
+    struct memtable_iter *iter = (struct memtable_iter *)base;
+    struct node *at = iter->at;
+    struct base_bytes searched = BASE_BYTES_EMPTY;
+    BASE_ASSERT(base->valid);
+    while (at != iter->memtable->head && !is_before(at, key) && tab_key_seq(node_key(at)) < seq) {
+        struct node *first = searched.len ? first_of_older(iter, searched, seq) : at;
+        searched = is_before(first, key) ? key : node_key(first);
+        at = find_near(iter, searched);
+    }
+    show(iter, at);
+}
+
 static void iter_free(struct tab_iter *base)
 {
     struct memtable_iter *iter = (struct memtable_iter *)base;
@@ -313,8 +345,13 @@ static void iter_free(struct tab_iter *base)
 
 struct tab_iter *tab_memtable_iter(struct tab_memtable *memtable)
 {
-    static const struct tab_iter_ops ops = { iter_seek, iter_seek_before, iter_seek_last,
-                                             iter_next, iter_free,        iter_skip_older };
+    static const struct tab_iter_ops ops = { .seek = iter_seek,
+                                             .seek_before = iter_seek_before,
+                                             .seek_last = iter_seek_last,
+                                             .next = iter_next,
+                                             .free = iter_free,
+                                             .skip_older = iter_skip_older,
+                                             .skip_older_backwards = iter_skip_older_backwards };
     struct memtable_iter *iter = base_calloc(1, sizeof(*iter));
     iter->base.ops = &ops;
     iter->base.seq_max = memtable->newest;

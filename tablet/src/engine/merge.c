@@ -30,7 +30,7 @@ struct tab_merge {
     /* What tab_merge_before has found in each source; empty: nothing. A source that has no part in
      * a row is not sought for it, so a backward step makes no more seeks with more sources. */
     struct before *before;
-    const struct before *greatest; /* of them; NULL: they tell nothing about the next search */
+    const struct before *greatest; /* of them; NULL: there was no search yet */
     struct tab_iter *sources[];
 };
 
@@ -269,6 +269,17 @@ static CH_WAITS void find_before(struct tab_merge *merge, size_t at, const struc
     base_buf_set(&merge->before[at].key, source->valid ? source->key : BASE_BYTES_EMPTY);
 }
 
+/* Goes on after find_before, past the entries from `older_key` on that are older than `seq`. */
+static void find_newer(struct tab_merge *merge, size_t at, uint64_t seq,
+                       struct base_bytes older_key)
+{
+    struct tab_iter *source = merge->sources[at];
+    if (!source->valid || source->unopened || !source->ops->skip_older_backwards)
+        return;
+    source->ops->skip_older_backwards(source, seq, older_key);
+    base_buf_set(&merge->before[at].key, source->valid ? source->key : BASE_BYTES_EMPTY);
+}
+
 static CH_WAITS const struct before *find_greatest(struct tab_merge *merge)
 {
     for (;;) {
@@ -296,18 +307,20 @@ bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t s
                     : key.len                        ? &key
                                                      : NULL,
                     false);
+        if (seq)
+            find_newer(merge, i, seq, older_key);
     }
-    const struct before *greatest = find_greatest(merge);
+    merge->greatest = find_greatest(merge);
     merge->best = merge->second = NULL;
-    merge->greatest = seq ? NULL : greatest;
-    *found = base_buf_bytes(&greatest->key);
+    *found = base_buf_bytes(&merge->greatest->key);
     return found->len && !merge->failed;
 }
 
 void tab_merge_seek_found(struct tab_merge *merge, struct base_bytes key)
 {
+    BASE_ASSERT(merge->greatest != NULL);
     for (size_t i = 0; i < merge->count; i++) {
-        if (merge->greatest && is_less(&merge->before[i], key))
+        if (is_less(&merge->before[i], key))
             merge->sources[i]->valid = false;
         else
             seek_source(merge, merge->sources[i], key);

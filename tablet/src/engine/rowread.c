@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "base/search.h"
 #include "chassis/fiber.h"
 #include "metadata/metadata_key.h"
 #include "sstable/change.h"
@@ -11,7 +12,8 @@
 enum {
     STEPS = 4,         /* cost about as much as a seek */
     STEP_BYTES = 1024, /* of a value count as one more step, because they fill blocks */
-    ASK_AFTER_MAX = 32
+    ASK_AFTER_MAX = 32,
+    PROOF_STEPS_MAX = 32 /* The proof that a row is empty is worth so many steps. */
 };
 
 void tab_time_range_encode(uint8_t out[16], int64_t start, int64_t end)
@@ -25,6 +27,26 @@ static void narrow(struct tab_span *span, struct base_bytes row, struct base_byt
 {
     bool passed = base_bytes_cmp(edge, row) <= 0;
     tab_span_clip(span, passed ? edge : BASE_BYTES_EMPTY, passed ? BASE_BYTES_EMPTY : edge);
+}
+
+/* Lets an empty range cover the row, if that is newer than the deleted ranges there. */
+static void find_empty(struct tab_row_reader *reader, struct base_bytes row)
+{
+    size_t next =
+        BASE_SEARCH(i, reader->empty_count, base_bytes_cmp(reader->empty[i].start, row) <= 0);
+    if (next < reader->empty_count)
+        narrow(&reader->around, row, reader->empty[next].start);
+    if (next == 0)
+        return;
+    const struct tab_range_delete *range = &reader->empty[next - 1];
+    BASE_ASSERT(range->seq <= reader->snapshot + 1); /* Its finder had no later snapshot. */
+    narrow(&reader->around, row, range->start);
+    narrow(&reader->around, row, range->end);
+    if (tab_range_holds(range->start, range->end, row) &&
+        (!reader->covering || range->seq > reader->covering->seq)) {
+        reader->covering = range;
+        reader->shortcuts |= TAB_MET_EMPTY_RANGE;
+    }
 }
 
 /* Sets reader->covering for a row that is not encoded. */
@@ -43,6 +65,8 @@ static void find_covering(struct tab_row_reader *reader, struct base_bytes row)
             (!reader->covering || range->seq > reader->covering->seq))
             reader->covering = range;
     }
+    if (reader->now_us >= reader->empty_from_us)
+        find_empty(reader, row);
 }
 
 void tab_row_reader_init(struct tab_row_reader *reader, struct tab_merge *merge,
@@ -69,6 +93,7 @@ void tab_row_reader_destroy(struct tab_row_reader *reader)
     base_buf_free(&reader->family_prefix);
     base_buf_free(&reader->fold_key);
     tab_fold_free(&reader->fold);
+    tab_empty_finder_free(&reader->finder);
     tab_deleted_times_free(&reader->times);
     *reader = (struct tab_row_reader){ 0 };
 }
@@ -97,8 +122,12 @@ static bool enter_row(struct tab_row_reader *reader, struct base_bytes key)
 {
     reader->in_row = tab_key_next_row(key, &reader->row, &reader->plain);
     reader->malformed |= !reader->in_row;
-    if (reader->range_count)
+    if (reader->range_count || reader->empty_count)
         find_covering(reader, base_buf_bytes(&reader->plain));
+    if (reader->finder.is_open && reader->in_row)
+        tab_empty_finder_advance(&reader->finder, base_buf_bytes(&reader->plain),
+                                 tab_merge_moves(reader->merge));
+    reader->finder.row = reader->finder.report ? TAB_ROW_PROVING : TAB_ROW_UNPROVEN;
     begin_row(reader);
     return reader->in_row;
 }
@@ -265,8 +294,26 @@ bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct bas
 
 /* ---- reading ---- */
 
+/* The reader has passed the last entry of its row. */
+static void end_row(struct tab_row_reader *reader)
+{
+    if (reader->finder.row == TAB_ROW_PROVING)
+        tab_empty_finder_prove(&reader->finder, base_buf_bytes(&reader->plain),
+                               tab_merge_moves(reader->merge));
+}
+
+/* The reader has found no further row. After a failure there may be some all the same. */
+static void end_rows(struct tab_row_reader *reader)
+{
+    if (reader->finder.is_open && base_status_drop(tab_row_reader_status(reader)) == BASE_OK)
+        tab_empty_finder_advance(&reader->finder, BASE_BYTES_EMPTY, tab_merge_moves(reader->merge));
+    tab_empty_finder_close(&reader->finder);
+}
+
 void tab_row_reader_seek(struct tab_row_reader *reader, struct base_bytes row)
 {
+    tab_empty_finder_close(&reader->finder);
+    reader->finder.reversed = false;
     base_buf_clear(&reader->scratch);
     tab_key_put_row(&reader->scratch, row);
     tab_merge_seek(reader->merge, base_buf_bytes(&reader->scratch));
@@ -303,8 +350,10 @@ bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *r
         leave_row(reader);
     for (;;) {
         const struct tab_iter *at = tab_merge_at(reader->merge);
-        if (!at || !enter_row(reader, at->key))
+        if (!at || !enter_row(reader, at->key)) {
+            end_rows(reader);
             return false;
+        }
         *row = base_buf_bytes(&reader->plain);
         reader->at_start = !reader->covering || tab_key_seq(at->key) >= reader->row_deleted;
         if (reader->at_start)
@@ -315,6 +364,7 @@ bool tab_row_reader_next_row(struct tab_row_reader *reader, struct base_bytes *r
         at = tab_merge_at(reader->merge);
         if (at && base_bytes_starts_with(at->key, base_buf_bytes(&reader->row)))
             return true;
+        end_row(reader);
         reader->in_row = false;
     }
 }
@@ -326,7 +376,12 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
     struct base_buf start = { 0 };
     const struct tab_range_delete *range = NULL;
     base_buf_clear(&reader->scratch);
-    if (!from_end && reader->in_row && base_bytes_eq(before, base_buf_bytes(&reader->plain)))
+    bool goes_on =
+        !from_end && reader->in_row && base_bytes_eq(before, base_buf_bytes(&reader->plain));
+    if (!goes_on || !reader->finder.reversed)
+        tab_empty_finder_close(&reader->finder);
+    reader->finder.reversed = true;
+    if (goes_on)
         base_buf_put_bytes(&reader->scratch, base_buf_bytes(&reader->row));
     else if (!from_end)
         tab_key_put_row(&reader->scratch, before);
@@ -339,6 +394,7 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
             tab_key_seq(found) >= reader->row_deleted)
             break;
         reader->shortcuts |= TAB_SOUGHT_BEFORE_RANGE;
+        end_row(reader); /* If the row has newer entries, the next search enters it again. */
         range = reader->covering;
         encode_row(&start, range->start);
         tab_key_seek_past(&reader->scratch, base_buf_bytes(&reader->row));
@@ -347,6 +403,8 @@ bool tab_row_reader_prev_row(struct tab_row_reader *reader, struct base_bytes be
     reader->shortcuts |= TAB_SOUGHT_BACKWARDS;
     if (reader->in_row)
         tab_merge_seek_found(reader->merge, base_buf_bytes(&reader->row));
+    else
+        end_rows(reader);
     *row = base_buf_bytes(&reader->plain);
     return reader->in_row;
 }
@@ -493,6 +551,16 @@ static CH_WAITS enum course follow_hint(struct tab_row_reader *reader, const str
     return course;
 }
 
+/* A hint that leaves out deleted entries would spoil the proof that their row is empty. So the
+ * reader steps over a few of them unasked. `steps` counts them. */
+static bool proves_row(const struct tab_row_reader *reader, const struct tab_key *key,
+                       size_t *steps)
+{
+    return reader->finder.row == TAB_ROW_PROVING &&
+           key->seq < MAX(reader->row_deleted, reader->family_deleted) &&
+           ++*steps <= PROOF_STEPS_MAX;
+}
+
 /* ---- cells ---- */
 
 static CH_WAITS bool take_cell(struct tab_row_reader *reader, const struct tab_iter *at,
@@ -519,7 +587,7 @@ static CH_WAITS bool take_cell(struct tab_row_reader *reader, const struct tab_i
 bool tab_row_reader_next_cell(struct tab_row_reader *reader, struct tab_cell_view *cell)
 {
     const struct tab_iter *at;
-    size_t dead_steps = 0;
+    size_t dead_steps = 0, proof_steps = 0;
     if (!reader->in_row)
         return false;
     if (reader->at_cell)
@@ -531,24 +599,28 @@ bool tab_row_reader_next_cell(struct tab_row_reader *reader, struct tab_cell_vie
             !reader->at_start && !base_bytes_starts_with(at->key, base_buf_bytes(&reader->row));
         reader->at_start = false;
         if (reader->at_end)
-            return false;
+            break;
         bool same = reader->column.len &&
                     tab_key_parse_cell(at->key, reader->row.len, base_buf_bytes(&reader->column),
                                        reader->family->name.len, &key);
         reader->malformed |= !same && !tab_key_parse_in_row(at->key, reader->row.len, &key);
         if (reader->malformed || is_token(&key)) /* no cell follows the tokens */
-            return false;
+            break;
         if (++reader->walked % 256 == 0 || reader->hint.costly)
             ch_yield_if_long();
         bool entered = same || enter(reader, &key);
         bool in_column = entered && (key.kind == TAB_CELL || key.kind == TAB_COLUMN_DELETE);
-        enum course course = in_column ? follow_hint(reader, at, &key) : STAY;
+        bool asks = in_column && !proves_row(reader, &key, &proof_steps);
+        enum course course = asks ? follow_hint(reader, at, &key) : STAY;
+        if (course != STAY)
+            reader->finder.row = TAB_ROW_UNPROVEN;
         if (course == LEAVE_ROW)
             return false;
         if (course == SEEK)
             continue;
         bool seen = key.seq <= reader->snapshot;
         if (seen && entered && admit(reader, &key, at->value) && key.kind == TAB_CELL) {
+            reader->finder.row = TAB_ROW_UNPROVEN;
             /* A cell that is too new is admitted all the same: the garbage rules count it. */
             if (!reader->hint.timestamp_end || key.timestamp_us < reader->hint.timestamp_end)
                 return take_cell(reader, at, &key, cell);
@@ -563,6 +635,7 @@ bool tab_row_reader_next_cell(struct tab_row_reader *reader, struct tab_cell_vie
             dead_steps = 0;
         }
     }
+    end_row(reader);
     return false;
 }
 

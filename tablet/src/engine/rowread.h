@@ -15,6 +15,7 @@
 #include "cell_position.h"
 #include "client/rowset.h"
 #include "deleted_times.h"
+#include "empty_ranges.h"
 #include "shortcuts.h"
 #include "sstable/iter.h"
 #include "sstable/key.h"
@@ -65,6 +66,12 @@ struct tab_row_reader {
     const struct tab_schema *schema;
     const struct tab_range_delete *ranges;
     size_t range_count;
+    /* The caller may lend it a list of empty ranges before it moves. They count as deleted ranges,
+     * unless `now_us` is before `empty_from_us`, when some of their cells had yet to expire. */
+    const struct tab_range_delete *empty;
+    size_t empty_count;
+    int64_t empty_from_us;
+    struct tab_empty_finder finder;
     /* The rows of `around` are all alike: `covering` is their newest deleted range, or NULL. */
     struct tab_span around;
     const struct tab_range_delete *covering;

@@ -9,6 +9,7 @@
  * - In-memory families: --in-memory-bytes.
  * - Indexes and Bloom filters, 1.25 bytes a row and 35 to 120 for each block of 8 KiB:
  *   --index-cache-bytes.
+ * - The ranges that scans have found empty: at most 42 KiB for each tablet.
  * - Rows over 1 MiB being sent: --large-rows-bytes, and one row of up to 256 MiB.
  * - SQL: --query-bytes, and 128 KiB for each of 256 queries.
  * - Materialized views: three batches of some MiB. Each may hold a row of 16 MiB, a query's

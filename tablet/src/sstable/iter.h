@@ -18,6 +18,9 @@ struct tab_iter_ops {
     void (*free)(struct tab_iter *iter);
     /* Moves on to the first entry whose number is at least `seq`. NULL: the source cannot. */
     void (*skip_older)(struct tab_iter *iter, uint64_t seq);
+    /* Moves back to the last entry that has a number of at least `seq` or lies before `key`. It is
+     * NULL if the source cannot. */
+    void (*skip_older_backwards)(struct tab_iter *iter, uint64_t seq, struct base_bytes key);
     void (*load)(struct tab_iter *iter) CH_WAITS_SLOT; /* gets a value that is `unloaded` */
     /* Frees the blocks that it holds, until its next seek. Only a source with bounds needs it. */
     void (*leave)(struct tab_iter *iter);
@@ -76,12 +79,14 @@ bool tab_merge_load(struct tab_merge *merge) CH_WAITS;
 /* The current entry; NULL at the end or after a failure. */
 const struct tab_iter *tab_merge_at(const struct tab_merge *merge);
 /* Finds the greatest key smaller than `key` in any source (empty: the greatest of all). Sources
- * that have only numbers below `seq` are searched before `older_key` instead. Seek the merge again
- * afterwards. False: there is none, or a source failed. *found is valid until the next such call.
- * Entries that were added since the first call may be missed. */
+ * may pass over entries from `older_key` on that have numbers below `seq`, in this call and in
+ * those that go on from it. Seek the merge again afterwards. False: there is none, or a source
+ * failed. *found is valid until the next such call. Entries that were added since the first call
+ * may be missed. */
 bool tab_merge_before(struct tab_merge *merge, struct base_bytes key, uint64_t seq,
                       struct base_bytes older_key, struct base_bytes *found) CH_WAITS;
-/* A cheaper seek after tab_merge_before. The merge may leave out entries behind the one found. */
+/* A cheaper seek after tab_merge_before. The merge may leave out entries behind the one found, and
+ * those that the search has passed over. */
 void tab_merge_seek_found(struct tab_merge *merge, struct base_bytes key) CH_WAITS;
 /* How often the merge has stepped or sought, which is a measure of its work. */
 uint64_t tab_merge_moves(const struct tab_merge *merge);

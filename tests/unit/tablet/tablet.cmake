@@ -1,5 +1,5 @@
 if(TARGET tablet_core)
-  foreach(name ahead bridge cache sketch plan key room compaction filter chunk rowset log_format mutation writer)
+  foreach(name ahead bridge cache sketch plan key room compaction empty_ranges filter chunk rowset log_format mutation writer)
     strata_test(test_tablet_${name} SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_${name}.c DEPS tablet_core tablet_client chassis
       PRIVATE_OF tablet)
   endforeach()

@@ -95,3 +95,39 @@ Test(memtable, many_are_merged)
     cr_assert_eq(count, KEYS);
     tab_merge_free(merge);
 }
+
+/* A backward skip finds the same entry as single steps do, even after puts that the cursor's last
+ * search has not seen. A key is a place and a sequence number. */
+Test(memtable, a_backward_skip_passes_only_older_entries)
+{
+    enum { PLACES = 3000, SKIPS_A_PUT = 3 };
+    static uint64_t seq_at[PLACES];
+    struct tab_memtable *memtable = tab_memtable_new();
+    struct tab_iter *iter = tab_memtable_iter(memtable);
+    uint8_t key[16], floor[8];
+    for (uint64_t seq = 1, dice = 0; seq <= PLACES; seq++) {
+        uint64_t put = seq < PLACES / 2 ? 2 * seq : base_hash(&seq, sizeof(seq), 1) % PLACES;
+        base_put_be64(key, put);
+        tab_key_set_seq(key, sizeof(key), seq);
+        if (!seq_at[put]) {
+            tab_memtable_put(memtable, base_bytes(key, sizeof(key)), BASE_BYTES_EMPTY);
+            seq_at[put] = seq;
+        }
+        for (int i = 0; i < SKIPS_A_PUT; i++) {
+            dice = base_hash(&dice, sizeof(dice), 2);
+            int place = (int)(dice % PLACES), lowest = (int)(dice / PLACES % PLACES) - PLACES / 2;
+            uint64_t least_seq = seq + 1 - (dice >> 40) % seq / (dice >> 60 ? 100 : 1);
+            base_put_be64(key, (uint64_t)place + 1);
+            base_put_be64(floor, (uint64_t)lowest);
+            tab_iter_seek_before(iter, base_bytes(key, 8));
+            if (iter->valid)
+                iter->ops->skip_older_backwards(iter, least_seq,
+                                                base_bytes(floor, lowest > 0 ? 8 : 0));
+            while (place >= 0 && (!seq_at[place] || (place >= lowest && seq_at[place] < least_seq)))
+                place--;
+            cr_assert_eq(iter->valid ? (int)base_get_be64(iter->key.data) : -1, place);
+        }
+    }
+    tab_iter_free(iter);
+    tab_memtable_unref(memtable);
+}

@@ -69,6 +69,13 @@ void tab__ranges_unref(struct tab_ranges *ranges)
         free(ranges);
 }
 
+void tab__forget_empty_ranges(struct tab_tablet *tablet)
+{
+    tab__ranges_unref(tablet->empty);
+    tablet->empty = NULL;
+    tablet->empty_from_us = 0;
+}
+
 /* ---- views ---- */
 
 void tab__view_unref(struct tab_view *view)
@@ -151,6 +158,7 @@ void tab_tablet_unref(struct tab_tablet *tablet)
         return;
     tab_room_set_memory(&tablet->share, 0);
     tab__view_unref(tablet->view);
+    tab__ranges_unref(tablet->empty);
     tab_schema_unref(tablet->schema);
     base_buf_free(&tablet->start);
     base_buf_free(&tablet->end);
@@ -186,6 +194,8 @@ void tab_tablet_set_schema(struct tab_tablet *tablet, struct tab_schema *schema)
     /* No record shows the surplus versions that lie in memory or in several files. */
     if (old && tablet->store->space.full && has_new_rule(old, schema))
         tablet->want_flush = tablet->want_major = true;
+    if (schema != old) /* A looser garbage rule brings cells back. */
+        tab__forget_empty_ranges(tablet);
     tablet->schema = tab_schema_ref(schema);
     tab_schema_unref(old);
 }

@@ -180,6 +180,10 @@ struct tab_tablet {
     uint64_t unsplit_bytes;           /* no row to split at; look again above this size */
     uint64_t reads, writes;
     uint64_t dead_in_memory, dead_in_files; /* entries that reads have stepped over */
+    /* Scans have found these ranges empty under the current schema (engine/empty_ranges.h), by a
+     * clock that showed at most `empty_from_us`. It is NULL if there are none. */
+    struct tab_ranges *empty;
+    int64_t empty_from_us;
     struct tab_load load;
     struct tab_ingest ingest;
     uint64_t ingest_seq; /* its applied_seq before it began to ingest */
@@ -303,6 +307,10 @@ struct tab_cursor {
     struct tab_claim claim; /* the caller may change its kind before the reader moves */
     int64_t floor_us;       /* a merge would take older tombstones out of its way */
     bool skips_history;     /* it leaves out a file with versions of its prefix */
+    /* This keeps the tablet's empty ranges as they were when it was opened. It may be NULL. */
+    struct tab_ranges *empty;
+    /* It leaves out these files of its view, so it knows nothing about their rows. */
+    bool left_out[TAB_FILES_MAX];
 };
 /* Opens a cursor on the tablet's current state, and stays with it. A cursor that stands in a row
  * has passed the place where later writes go, so with a later snapshot it would show half of them.
@@ -352,6 +360,7 @@ void tab__view_find_sublevels(struct tab_view *view, const struct tab_store *sto
 void tab__view_install(struct tab_tablet *tablet, struct tab_view *view);
 struct tab_ranges *tab__ranges_new(const struct tab_range_delete *list, size_t count);
 void tab__ranges_unref(struct tab_ranges *ranges);
+void tab__forget_empty_ranges(struct tab_tablet *tablet);
 /* Takes the deleted ranges that no file or memtable needs out of a view that is not shared yet. */
 void tab__drop_old_ranges(struct tab_view *view, uint64_t flushed_seq);
 void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct base_bytes body,

@@ -1,4 +1,5 @@
 /* tablet_read.c: cursors over a tablet's memtables and files: see tablet.h. */
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "chassis/clock.h"
@@ -84,6 +85,65 @@ static int64_t floor_for(const struct tab_tablet *tablet, const struct tab_read_
     return told && told->floor_us <= hint->dead_before_us ? told->floor_us : 0;
 }
 
+/* ---- Scans share the ranges that they have found empty (engine/empty_ranges.h). ---- */
+
+enum { EMPTY_MOVES_MIN = 16 }; /* It is cheaper to step over fewer entries than to note them. */
+
+static bool has_read_all_files(const struct tab_cursor *cursor, struct tab_span rows)
+{
+    for (size_t i = 0; i < cursor->view->file_count; i++) {
+        const Strata__Tablet__V1__SstableMeta *file = cursor->view->files[i]->meta;
+        if (cursor->left_out[i] && file->group != TAB_CHANGES &&
+            base_bytes_cmp(rows.start, ch_bytes_of(file->last_row)) <= 0 &&
+            tab_range_holds(BASE_BYTES_EMPTY, rows.end, ch_bytes_of(file->first_row)))
+            return false;
+    }
+    return true;
+}
+
+static void note_empty(void *self, struct tab_span rows)
+{
+    const struct tab_cursor *cursor = self;
+    struct tab_tablet *tablet = cursor->tablet;
+    if (cursor->schema != tablet->schema ||
+        !tab_span_clip(&rows, BASE_BYTES_EMPTY, cursor->reader.hint.end) ||
+        !has_read_all_files(cursor, rows))
+        return;
+    struct tab_ranges *old = tablet->empty;
+    const struct tab_range_delete found = { .start = rows.start,
+                                            .end = rows.end,
+                                            .seq = cursor->reader.snapshot + 1 };
+    struct tab_range_delete *list = base_malloc(TAB_EMPTY_RANGES_ROOM * sizeof(*list));
+    size_t count = tab_empty_ranges_add(old ? old->list : NULL, old ? old->count : 0, &found, list);
+    tablet->empty = tab__ranges_new(list, count);
+    tablet->empty_from_us = MAX(tablet->empty_from_us, cursor->reader.now_us);
+    tab__ranges_unref(old);
+    free(list);
+    ch_sim_probe(tablet->store->env, "tablet empty range noted");
+}
+
+static void share_empty_ranges(struct tab_cursor *cursor)
+{
+    struct tab_tablet *tablet = cursor->tablet;
+    struct tab_row_reader *reader = &cursor->reader;
+    reader->finder.report = note_empty;
+    reader->finder.self = cursor;
+    reader->finder.moves_min =
+        ch_sim_threshold(tablet->store->env, "tablet moves of an empty range", 1, EMPTY_MOVES_MIN);
+    /* After the clock was set back, the ranges would be useless until it has caught up. */
+    if (reader->now_us < tablet->empty_from_us)
+        tab__forget_empty_ranges(tablet);
+    if (!tablet->empty)
+        return;
+    cursor->empty = tablet->empty;
+    cursor->empty->refs++;
+    reader->empty = cursor->empty->list;
+    reader->empty_count = cursor->empty->count;
+    reader->empty_from_us = tablet->empty_from_us;
+}
+
+/* ---- cursors ---- */
+
 void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
                      const struct base_bytes *row, struct tab_read_hint hint)
 {
@@ -111,8 +171,10 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
     int64_t skip_us = -1;
     for (size_t i = 0; i < view->file_count; i++) {
         struct tab_sstable *file = view->files[i];
-        if (skips_history(cursor, file, &hint, &skip_us) ||
-            (row && !tab_sstable_may_hold(file, *row, hash)) || !is_wanted(file, &hint))
+        cursor->left_out[i] = skips_history(cursor, file, &hint, &skip_us) ||
+                              (row && !tab_sstable_may_hold(file, *row, hash)) ||
+                              !is_wanted(file, &hint);
+        if (cursor->left_out[i])
             continue;
         ch_count(tablet->store->cursor_files, 1);
         tablet->ingest.files_read++;
@@ -139,6 +201,9 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
                         ch_expiry_us(tablet->store->env));
     cursor->reader.hint = hint;
     cursor->reader.flushed_seq = tablet->flushed_seq;
+    cursor->empty = NULL;
+    if (!row)
+        share_empty_ranges(cursor);
 }
 
 bool tab_cursor_open_row(struct tab_cursor *cursor, struct tab_tablet *tablet,
@@ -219,6 +284,7 @@ static void note_dead(struct tab_tablet *tablet, const struct tab_row_reader *re
 
 struct base_status tab_cursor_close(struct tab_cursor *cursor, struct base_status status)
 {
+    tab_empty_finder_close(&cursor->reader.finder);
     if (!tab_cursor_stale(cursor))
         note_dead(cursor->tablet, &cursor->reader);
     ch_count(cursor->tablet->store->cursor_entries, tab_merge_moves(cursor->reader.merge));
@@ -231,6 +297,7 @@ struct base_status tab_cursor_close(struct tab_cursor *cursor, struct base_statu
     tab_claim_end(&cursor->claim);
     tab_schema_unref(cursor->schema);
     tab__view_unref(cursor->view);
+    tab__ranges_unref(cursor->empty);
     tab_tablet_unref(cursor->tablet);
     return status;
 }

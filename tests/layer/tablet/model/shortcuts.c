@@ -48,7 +48,9 @@ static const char *const shortcuts[] = {
     "tablet seek past the rest of a row",
     "tablet seek past a dropped range", /* it moves only sources that are older than the deletion */
     "tablet seek before a dropped range",
-    "tablet seek backwards", /* a source without a part in the row is not sought again */
+    "tablet empty range noted", /* a scan has seen all entries of these rows, and none was live */
+    "tablet empty range met",   /* it hides only entries that are older than that scan */
+    "tablet seek backwards",    /* a source without a part in the row is not sought again */
     "tablet seek past deleted cells",
     "tablet seek past garbage", /* a rule that drops a cell drops all older ones */
     "tablet seek past older versions",

@@ -23,7 +23,12 @@ static struct table {
     struct tab_range_delete ranges[RANGES];
     size_t range_count;
     uint64_t seq;
+    /* If readers share the ranges that they find empty, these are the ones so far. */
+    bool shares_empty;
+    struct tab_range_delete empty[TAB_EMPTY_RANGES_ROOM];
+    size_t empty_count;
 } table;
+static uint64_t empty_ranges_met;
 static uint64_t moves[2]; /* without hints, and with them */
 
 static void make_schema(void)
@@ -68,12 +73,8 @@ static void drop_range(void)
         model->rows[row].count = 0;
 }
 
-/* Rows grow only if most deletions of rows and families are left out. */
-static void write_row(struct tab_memtable *memtable, int row, bool large_deletions)
+static void apply(struct tab_memtable *memtable, int row, const char *mutations)
 {
-    const char *mutations = dice_mutations(1);
-    if (!large_deletions && (strstr(mutations, "FromRow") || strstr(mutations, "FromFamily")))
-        return;
     const Google__Bigtable__V2__MutateRowRequest *request =
         ask_parse("MutateRow", TEXT("{'rowKey':<%s>,'mutations':[%s]}", model_keys[row], mutations),
                   &model->arena);
@@ -90,6 +91,14 @@ static void write_row(struct tab_memtable *memtable, int row, bool large_deletio
             tab_memtable_put(memtable, key, value);
     }
     tab_edit_free(&edit);
+}
+
+/* Rows grow only if most deletions of rows and families are left out. */
+static void write_row(struct tab_memtable *memtable, int row, bool large_deletions)
+{
+    const char *mutations = dice_mutations(1);
+    if (large_deletions || !(strstr(mutations, "FromRow") || strstr(mutations, "FromFamily")))
+        apply(memtable, row, mutations);
 }
 
 static void make_table(void)
@@ -163,6 +172,7 @@ static CH_WAITS struct tab_merge *open_sources(void)
         of_file.load = load;
         of_file.leave = forget_place;
         of_file.skip_older = NULL;
+        of_file.skip_older_backwards = NULL;
         if (roll(2))
             continue;
         iters[i]->lowest = bound_of(iters[i], false);
@@ -185,6 +195,25 @@ static void show(void *self, const struct tab_out_cell *cell)
         cell->label);
 }
 
+static void note_empty(void *self, struct tab_span rows)
+{
+    struct tab_range_delete old[TAB_EMPTY_RANGES_ROOM];
+    const struct tab_range_delete found = { .start = base_bytes_dup(&model->arena, rows.start),
+                                            .end = base_bytes_dup(&model->arena, rows.end),
+                                            .seq = table.seq + 1 };
+    memcpy(old, table.empty, sizeof(old));
+    table.empty_count = tab_empty_ranges_add(old, table.empty_count, &found, table.empty);
+}
+
+static void share_empty_ranges(struct tab_row_reader *reader)
+{
+    size_t bytes = table.empty_count * sizeof(*table.empty);
+    reader->empty =
+        (const void *)memcpy(base_arena_alloc(&model->arena, bytes + 1), table.empty, bytes);
+    reader->empty_count = table.empty_count;
+    reader->finder.report = note_empty;
+}
+
 static CH_WAITS const char *read_table(const Google__Bigtable__V2__ReadRowsRequest *request,
                                        bool hints)
 {
@@ -199,6 +228,8 @@ static CH_WAITS const char *read_table(const Google__Bigtable__V2__ReadRowsReque
     reader.hint = tab_filter_hint(filter, request->authorized_view_name.len ? table.subset : NULL);
     if (!hints)
         reader.hint = (struct tab_read_hint){ 0 };
+    if (table.shares_empty)
+        share_empty_ranges(&reader);
     tab_row_reader_seek(&reader, BASE_BYTES_EMPTY);
     while (request->reversed ? tab_row_reader_prev_row(&reader, base_buf_bytes(&reading.row),
                                                        !reading.row.len, &row)
@@ -211,6 +242,7 @@ static CH_WAITS const char *read_table(const Google__Bigtable__V2__ReadRowsReque
         }
     }
     MUST(tab_row_reader_status(&reader));
+    empty_ranges_met += (reader.shortcuts & TAB_MET_EMPTY_RANGE) != 0;
     moves[hints] += tab_merge_moves(reader.merge);
     tab_row_reader_destroy(&reader);
     tab_filter_destroy(filter);
@@ -236,6 +268,16 @@ static CH_WAITS void check_filter(void)
     }
 }
 
+static void free_table(void)
+{
+    for (int i = 0; i < SOURCES; i++)
+        tab_memtable_unref(table.sources[i]);
+    tab_schema_unref(table.schema);
+    base_arena_free(&model->arena);
+    memset(model, 0, sizeof(*model));
+    table = (struct table){ 0 };
+}
+
 static void check_filters(void *count)
 {
     CH_FIBER_ENTRY();
@@ -245,14 +287,40 @@ static void check_filters(void *count)
         make_table();
         for (int i = 0; i < FILTERS_A_TABLE; i++)
             check_filter();
-        for (int i = 0; i < SOURCES; i++)
-            tab_memtable_unref(table.sources[i]);
-        tab_schema_unref(table.schema);
-        base_arena_free(&model->arena);
-        memset(model, 0, sizeof(*model));
-        table = (struct table){ 0 };
+        free_table();
     }
     cr_assert_lt(moves[1], moves[0] * 9 / 10, "the hints saved nothing");
+}
+
+/* Rows are emptied and filled again between the reads, in any of the sources. */
+static void change_row(void)
+{
+    struct tab_memtable *source = table.sources[roll(2) ? SOURCES - 1 : roll(SOURCES)];
+    int row = roll(ROWS), what = roll(8);
+    if (what < 2)
+        apply(source, row, "{'deleteFromRow':{}}");
+    for (int family = 0; what == 2 && family < FAMILIES; family++)
+        apply(source, row, TEXT("{'deleteFromFamily':{'familyName':'%c'}}", 'a' + family));
+    if (what > 2)
+        write_row(source, row, true);
+}
+
+static void check_empty_ranges(void *count)
+{
+    CH_FIBER_ENTRY();
+    world.begun_us = 1000 * HOUR_US;
+    for (int done = 0; done < *(int *)count; done += FILTERS_A_TABLE) {
+        rest(CH_MS);
+        make_table();
+        table.shares_empty = true;
+        for (int i = 0; i < FILTERS_A_TABLE; i++) {
+            for (int changes = roll(4); changes > 0; changes--)
+                change_row();
+            check_filter();
+        }
+        free_table();
+    }
+    cr_assert_gt(empty_ranges_met, (uint64_t) * (int *)count / 2);
 }
 
 static const char *some_pattern(void)
@@ -320,6 +388,12 @@ static void run(ch_fiber_fn *check, int count)
 Test(seeks, change_no_answer)
 {
     run(check_filters, 5000);
+}
+
+/* A read must not take a row for empty because its filter made it skip the live cells. */
+Test(seeks, past_empty_ranges_change_no_answer)
+{
+    run(check_empty_ranges, 5000);
 }
 
 Test(seeks, pass_no_match_of_a_regex)
