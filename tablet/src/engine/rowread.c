@@ -294,10 +294,11 @@ bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct bas
 
 /* ---- reading ---- */
 
-/* The reader has passed the last entry of its row. */
+/* The reader has passed the last entry of its row. A malformed entry may hide live cells, and later
+ * scans must report it too. */
 static void end_row(struct tab_row_reader *reader)
 {
-    if (reader->finder.row == TAB_ROW_PROVING)
+    if (reader->finder.row == TAB_ROW_PROVING && !reader->malformed)
         tab_empty_finder_prove(&reader->finder, base_buf_bytes(&reader->plain),
                                tab_merge_moves(reader->merge));
 }
