@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "chassis/fault.h"
 #include "chassis/metrics.h"
 #include "metadata/times.h"
 #include "views.h"
@@ -253,6 +254,34 @@ static CH_WAITS void long_after_upgrade(void)
     cr_assert(written > 1 && written < 10, "one more cell took %" PRIu64 " writes", written);
 }
 LONG_ROW_TEST(long_after_upgrade)
+
+/* No change names a row that expires. So only the queue of expiries can bring the maintainer back
+ * to a row that it has taken out in part. */
+static CH_WAITS void long_expiry_with_failures(void)
+{
+    int64_t now_us = ch_wall_us(env) / 1000 * 1000;
+    set_level_of_all("7");
+    modify("f", "'update':{'gcRule':{'maxAge':'3600s'}}");
+    for (int64_t written = 0; written < 60000;) {
+        struct base_buf cells = { 0 };
+        for (int i = 0; i < 10000; i++)
+            base_buf_put_str(&cells, set_cell("f:x", now_us - 1000 * written++, "1"));
+        mutate("device", ask_text(&cells, &arena));
+    }
+    create_view("v", "SELECT _timestamp AS second, COUNT(*) AS n" SERIES "GROUP BY 1");
+    has_rows("v", 60000);
+    pass_time(400 * CH_S); /* The stored position passes the writes. */
+    uint64_t repeated = ch_sim_probe_count(cell->sim, "view batch repeated");
+    for (size_t i = 0; i < SERVERS; i++)
+        OK(ch_fault_set(cell->servers[i].env, "view_write", "fail@0.1"));
+    jump_clocks(TAB_HOUR_US);
+    pass_time(5 * CH_S);
+    for (size_t i = 0; i < SERVERS; i++)
+        OK(ch_fault_set(cell->servers[i].env, "view_write", "off"));
+    has_rows("v", 0);
+    cr_assert_gt(ch_sim_probe_count(cell->sim, "view batch repeated"), repeated);
+}
+LONG_ROW_TEST(long_expiry_with_failures)
 
 /* ---- idle views ---- */
 
