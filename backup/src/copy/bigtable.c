@@ -311,12 +311,19 @@ static CH_WAITS struct base_status standard_write(struct bak__resources *r,
     text_set(request, base_arena_printf(r->arena, "%s_id", standard->field), name.id);
     *(ProtobufCMessage **)member(request, standard->field) = wanted;
     /* A view that does not name its rules for NULL is an older one, and must keep its own. */
-    if (resource->kind == BAK__KIND(MATERIALIZED_VIEW))
-        ((Google__Bigtable__Admin__V2__MaterializedView *)wanted)->_strata_omits_nulls_case =
+    Google__Bigtable__Admin__V2__MaterializedView *view =
+        resource->kind == BAK__KIND(MATERIALIZED_VIEW) ? (void *)wanted : NULL;
+    if (view)
+        view->_strata_omits_nulls_case =
             GOOGLE__BIGTABLE__ADMIN__V2__MATERIALIZED_VIEW___STRATA_OMITS_NULLS_STRATA_OMITS_NULLS;
     if (resource->kind == BAK__KIND(INSTANCE))
         BASE_TRY(cluster_attach(r, next, (void *)request));
     struct base_status status = call(r, create, request, &reply);
+    if (view && view->strata_omits_nulls && !base_failed(status)) {
+        /* Servers before level 7 ignore that field, and the user must be told. */
+        BASE_TRY(standard_get(r, resource->kind, ch_bytes_of(resource->name), &reply));
+        return reply ? compare(reply, wanted) : BASE_STATUS_OK;
+    }
     ProtobufCBinaryData *query = member(wanted, "query");
     if (!query || !base_failed(status))
         return status;

@@ -21,6 +21,7 @@ struct view {
     bool is_protected;
     bool keeps_nulls;    /* it is a materialized view from before feature level 7 */
     bool pending;        /* it is to be written to the target */
+    bool created;        /* this pass has written it */
     bool replaces;       /* the target has another query under this id */
     const char *refusal; /* of the last try */
 };
@@ -201,6 +202,7 @@ static CH_WAITS struct base_status pending_write(struct copy *copy, struct views
                 return base_status_wrap(status, "%s", view->text);
             view->pending = base_failed(status);
             view->refusal = cli_one_line(&copy->pass, base_bytes_str(base_status_text(&status)));
+            view->created = !view->pending;
             progress |= !view->pending;
             base_status_free(&status);
         }
@@ -249,6 +251,29 @@ static struct base_status ids_check(struct copy *copy, const struct views *targe
     return BASE_STATUS_OK;
 }
 
+/* Servers before level 7 ignore the rules that a request names, so only their list shows that. */
+static CH_WAITS struct base_status rules_check(struct copy *copy, const struct views *source)
+{
+    struct views target = { .kind = source->kind };
+    bool listed = false;
+
+    for (size_t i = 0; i < source->n_all; i++) {
+        const struct view *view = &source->all[i];
+
+        if (!view->created || view->keeps_nulls)
+            continue;
+        if (!listed)
+            BASE_TRY(views_read(copy, &copy->target, &target));
+        listed = true;
+        const struct view *made = view_find(&target, view->id);
+
+        if (made && made->keeps_nulls)
+            copy_note(copy, "%s keeps NULLs in the target, which is below feature level 7",
+                      view->text);
+    }
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status kind_copy(struct copy *copy, const struct kind *kind)
 {
     struct views source = { kind }, target = { kind };
@@ -281,7 +306,8 @@ static CH_WAITS struct base_status kind_copy(struct copy *copy, const struct kin
     for (size_t i = 0; i < target.n_all; i++)
         if (!view_find(&source, target.all[i].id))
             copy_difference(copy, "only in the target", target.all[i].text);
-    return pending_write(copy, &source);
+    BASE_TRY(pending_write(copy, &source));
+    return kind->stored ? rules_check(copy, &source) : BASE_STATUS_OK;
 }
 
 struct base_status copy_bigtable_views(struct copy *copy)

@@ -85,11 +85,16 @@ static void put_literal(struct base_buf *regex, struct base_bytes text)
         base_buf_printf(regex, isalnum(text.data[i]) ? "%c" : "\\x%02x", text.data[i]);
 }
 
-/* Lists the qualifiers in a regular expression, unless one is a range or they are too many. */
-static void add_listed(struct base_arena *arena, struct filters *list, struct sql_ranges qualifiers)
+/* One range around all the qualifiers, and if possible a regular expression that lists them. */
+static void add_many(struct sql_query *query, struct filters *list, size_t family,
+                     struct sql_ranges qualifiers)
 {
+    struct base_arena *arena = &query->arena;
     const struct tab_span *span = qualifiers.spans, *end = span + qualifiers.count;
+    struct filters both = { 0 };
     struct base_buf regex = { 0 };
+    sql_shortcut(query, "sql many columns pushed down");
+    add_range(query, &both, family, (struct tab_span){ span->start, end[-1].end });
     for (;
          span < end && sql_span_is_point(*span) && regex.len + 4 * span->end.len < REGEX_BYTES_MAX;
          span++) {
@@ -98,21 +103,9 @@ static void add_listed(struct base_arena *arena, struct filters *list, struct sq
         put_literal(&regex, span->start);
     }
     if (span == end)
-        add(arena, list, KIND(COLUMN_QUALIFIER_REGEX_FILTER))->column_qualifier_regex_filter =
+        add(arena, &both, KIND(COLUMN_QUALIFIER_REGEX_FILTER))->column_qualifier_regex_filter =
             ch_data_of(base_bytes_dup(arena, base_buf_bytes(&regex)));
     base_buf_free(&regex);
-}
-
-/* One range around all the qualifiers, and if possible a regular expression that lists them. */
-static void add_many(struct sql_query *query, struct filters *list, size_t family,
-                     struct sql_ranges qualifiers)
-{
-    struct base_arena *arena = &query->arena;
-    const struct tab_span *span = qualifiers.spans, *end = span + qualifiers.count;
-    struct filters both = { 0 };
-    sql_shortcut(query, "sql many columns pushed down");
-    add_range(query, &both, family, (struct tab_span){ span->start, end[-1].end });
-    add_listed(arena, &both, qualifiers);
     SQL_PUSH(arena, list->at, list->count, all_of(arena, both));
 }
 
@@ -289,8 +282,37 @@ static void add_columns(struct sql_query *query, struct filters *chain, struct u
     }
 }
 
+/* Matches the qualifiers by at most `prefix_len` of their first bytes. It stops when it has become
+ * too long for a filter. */
+static struct base_bytes regex_of(struct base_arena *arena, struct sql_ranges qualifiers,
+                                  size_t prefix_len)
+{
+    struct base_buf regex = { 0 };
+    struct base_bytes last = BASE_BYTES_EMPTY;
+    for (size_t i = 0; i < qualifiers.count && regex.len <= COLUMNS_BYTES_MAX; i++) {
+        struct base_bytes name = qualifiers.spans[i].start;
+        struct base_bytes prefix = base_bytes(name.data, MIN(name.len, prefix_len));
+        if (i && base_bytes_eq(prefix, last))
+            continue;
+        if (i)
+            base_buf_put_u8(&regex, '|');
+        put_literal(&regex, last = prefix);
+        if (prefix.len == prefix_len)
+            base_buf_put_str(&regex, "\\C*");
+    }
+    return base_buf_keep(arena, &regex);
+}
+
+static bool are_points(struct sql_ranges qualifiers)
+{
+    for (size_t i = 0; i < qualifiers.count; i++)
+        if (!sql_span_is_point(qualifiers.spans[i]))
+            return false;
+    return true;
+}
+
 /* A range of columns is refused once its family is dropped, but a regular expression is not. */
-static struct filters columns_by_name(struct sql_query *query, struct uses uses, bool qualifiers)
+static struct filters columns_by_name(struct sql_query *query, struct uses uses, size_t prefix_len)
 {
     struct base_arena *arena = &query->arena;
     struct filters columns = { 0 };
@@ -302,8 +324,9 @@ static struct filters columns_by_name(struct sql_query *query, struct uses uses,
         put_literal(&name, query->scan.table.families[i].name);
         add(arena, &both, KIND(FAMILY_NAME_REGEX_FILTER))->family_name_regex_filter =
             ch_data_of(base_buf_keep(arena, &name));
-        if (qualifiers)
-            add_listed(arena, &both, uses.qualifiers[i]);
+        if (prefix_len && are_points(uses.qualifiers[i]))
+            add(arena, &both, KIND(COLUMN_QUALIFIER_REGEX_FILTER))->column_qualifier_regex_filter =
+                ch_data_of(regex_of(arena, uses.qualifiers[i], prefix_len));
         SQL_PUSH(arena, columns.at, columns.count, all_of(arena, both));
     }
     return columns;
@@ -316,9 +339,13 @@ const Google__Bigtable__V2__RowFilter *sql_lasting_filter(struct sql_query *quer
     struct filters chain = { 0 }, times = { 0 };
     for (size_t i = 0; i < query->scan.table.family_count; i++)
         uses.qualifiers[i] = sql_ranges_unite(uses.qualifiers[i]);
-    struct filters columns = columns_by_name(query, uses, true);
-    if (ch_proto_size(&any_of(arena, columns)->base) > COLUMNS_BYTES_MAX)
-        columns = columns_by_name(query, uses, false);
+    /* If the names do not fit into a filter, ever shorter beginnings stand for them. */
+    struct filters columns;
+    for (size_t prefix_len = TEST_BYTES_MAX;; prefix_len = prefix_len * 3 / 4) {
+        columns = columns_by_name(query, uses, prefix_len);
+        if (!prefix_len || ch_proto_size(&any_of(arena, columns)->base) <= COLUMNS_BYTES_MAX)
+            break;
+    }
     add_first_cell(arena, &columns, (struct filters){ 0 });
     /* With a time range, a row exists for the query if any of its columns has a cell in there. */
     add_times(query, &times);

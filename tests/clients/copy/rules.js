@@ -247,23 +247,30 @@ async function materializedViews(from, to) {
   });
 }
 
-// A stand-in knows only Google's fields, so it shows a view as 1.4.0 does.
 async function rulesForNull(from, to) {
-  for (const [id, source, groups] of [['keeping', await standIn(from), 2], ['omitting', from, 1]]) {
-    const parent = instanceOf(id), materializedViewName = `${parent}/materializedViews/totals`;
+  const nameIn = id => `${instanceOf(id)}/materializedViews/totals`, query = "SELECT cf['a'] AS v, COUNT(*) AS n FROM events GROUP BY v";
+  const materialize = (at, id, strataOmitsNulls) =>
+    at.call('CreateMaterializedView', { parent: instanceOf(id), materializedViewId: 'totals', materializedView: { query, strataOmitsNulls } });
+  for (const [id, omits, groups] of [['keeping', false, 2], ['omitting', true, 1]]) {
+    const copy = copier('bigtable', from, to, id);
     await create(from, id, 'events');
     await mutate(from, tableOf(id, 'events'), [['a', setCell('cf', 'a', 'b')], ['b', setCell('cf', 'other', 'b')]]);
-    await from.call('CreateMaterializedView',
-      { parent, materializedViewId: 'totals', materializedView: { query: "SELECT cf['a'] AS v, COUNT(*) AS n FROM events GROUP BY v" } });
-    await check(`a view goes on ${id} NULLs in its copy`, async () => {
-      await copier('bigtable', source, to, id).run(0);
-      const shown = () => to.call('ReadRows', { materializedViewName })
+    await materialize(from, id, omits);
+    await check(`a view goes on ${id} NULLs in its copy, and one with the other rules differs`, async () => {
+      await copy.run(0);
+      const shown = () => to.call('ReadRows', { materializedViewName: nameIn(id) })
         .then(replies => replies.flatMap(reply => reply.chunks ?? []).filter(chunk => chunk.commitRow).length, () => 0);
       await until(async () => await shown() === groups);
-      assert.deepStrictEqual(differences(await copier('bigtable', from, to, id).run(id === 'keeping' ? 1 : 0, '--verify')),
-        id === 'keeping' ? ['differs: the materialized view totals'] : []);
+      await copy.run(0, '--verify');
+      await to.call('DeleteMaterializedView', { name: nameIn(id) });
+      await materialize(to, id, !omits);
+      assert.deepStrictEqual(differences(await copy.run(1, '--verify')), ['differs: the materialized view totals']);
     });
   }
+  await check('Google cannot keep NULLs, and the copy says so', async () => {
+    await to.call('DeleteMaterializedView', { name: nameIn('keeping') });
+    hasAll(await copier('bigtable', from, await standIn(to), 'keeping').run(0, '--overwrite'), 'the rules for NULL of the materialized view totals do not carry over');
+  });
 }
 
 module.exports = async (from, to) => {

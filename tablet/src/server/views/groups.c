@@ -1,7 +1,8 @@
 /* groups.c: updates the totals of groups, and their rows in the view. See maintainer.h.
  *
  * A group becomes stale when its totals cannot be updated, or when its batch is full. The view
- * shows its older result until it is settled. */
+ * shows its older result until it is settled. That happens without room too, because the older
+ * result may come from deleted rows. */
 #include <stdlib.h>
 
 #include "chassis/sim.h"
@@ -209,10 +210,6 @@ struct base_status tab_groups_settle(struct tab_maintainer *m, struct base_buf *
         stale.start = base_buf_bytes(from);
     BASE_TRY(
         tab_state_scan(state, (struct tab_scan){ NULL, &stale, 1, (int64_t)most, on_stale, &s }));
-    if (s.record_count && m->full) {
-        m->postponed = m->full;
-        s.record_count = 0;
-    }
     BASE_TRY(tab_state_scan(
         state, (struct tab_scan){ NULL, s.records, s.record_count, 0, on_stale_group, &s }));
     for (ch_time ends = ch_in(state->server->env, SETTLE_MS * CH_MS); done < s.group_count;) {

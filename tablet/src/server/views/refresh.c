@@ -357,7 +357,11 @@ struct base_status tab_refresh(struct tab_maintainer *m, struct tab_marked rows,
     ch_count(tab_view_rows_read(server->env), r.count);
     if (!base_failed(status))
         status = merge_records(&r);
-    if (!base_failed(status) && r.unfinished) {
+    if (!base_failed(status) && r.unfinished && !tab_turn_may_keep(&m->state)) {
+        ch_sim_probe(server->env, "view row read again for its next batch");
+        r.rest = r.last.row;
+        r.count -= r.count && base_bytes_eq(r.fresh[r.count - 1].row, r.rest);
+    } else if (!base_failed(status) && r.unfinished) {
         /* A commit frees the batch's arena, which has the row's new parts. */
         m->state.long_row = m->state.arena;
         m->state.arena = (struct base_arena){ 0 };

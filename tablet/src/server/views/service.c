@@ -9,7 +9,7 @@
 #include "server/changes/record.h"
 #include "server/store/loan.h"
 
-enum { CHANGES_MAX = 10000, CHANGE_BYTES_MAX = 256 << 10, BATCHES_AT_ONCE = 3, PREPARED_S = 120 };
+enum { CHANGES_MAX = 10000, CHANGE_BYTES_MAX = 256 << 10, PREPARED_S = 120 };
 
 typedef Strata__Tablet__V1__ReadChangesRequest changes_request;
 typedef Strata__Tablet__V1__ReadChangesReply changes_reply;
@@ -280,7 +280,7 @@ static CH_WAITS struct base_status on_write_batch(void *self, struct ch_call *ca
 
 void tab_register_mviews(struct tab_server *server)
 {
-    ch_sem_init(&server->view_turns, BATCHES_AT_ONCE);
+    ch_sem_init(&server->view_turns, TAB_VIEW_TURNS);
     ch_sem_init(&server->view_queue, 1);
     ch_server_add_service(server->rpc, &strata__tablet__v1__views__service);
     ch_server_handle(server->rpc, TAB_VIEWS_METHOD(LIST_VIEW_STATES), tab_on_list_view_states,

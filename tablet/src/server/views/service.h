@@ -8,6 +8,8 @@
 #define TAB_VIEWS_METHOD(NAME) \
     (&strata__tablet__v1__views__service.methods[STRATA__TABLET__V1__VIEWS__##NAME])
 
+enum { TAB_VIEW_TURNS = 3 }; /* A server works on so many batches at once (turns.c). */
+
 struct tab_views_call {
     const struct ch_method *method;
     uint64_t table;

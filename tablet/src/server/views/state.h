@@ -102,6 +102,8 @@ void tab_batch_free(struct tab_view_state *state);
 
 /* ---- turns.c ---- */
 struct base_status tab_turn_take(struct tab_view_state *state) CH_WAITS BASE_MUST_CHECK;
+/* Whether it may keep its turn for all batches of a long row. */
+bool tab_turn_may_keep(const struct tab_view_state *state);
 void tab_turn_end(struct tab_view_state *state);
 
 #endif

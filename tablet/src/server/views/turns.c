@@ -4,6 +4,8 @@
  * preempts small batches that have waited long for an answer. */
 #include "maintainer.h"
 
+#include "chassis/sim.h"
+
 enum { STALL_MS = 500, SMALL_BYTES = 2 * TAB_BATCH_BYTES };
 
 static void preempt_stalled(struct tab_server *server)
@@ -33,6 +35,16 @@ struct base_status tab_turn_take(struct tab_view_state *state)
     state->turn = TAB_TURN_HELD;
     state->waits_since = 0;
     return BASE_STATUS_OK;
+}
+
+/* A long row can take hundreds of batches, so one turn is always left for other work. */
+bool tab_turn_may_keep(const struct tab_view_state *state)
+{
+    size_t keeping = 0;
+    for (const struct tab_maintainer *m = state->server->maintainers; m; m = m->next)
+        keeping += m->state.long_row.bytes > 0;
+    return keeping + 1 <
+           ch_sim_threshold(state->server->env, "view turns for long rows", 1, TAB_VIEW_TURNS);
 }
 
 void tab_turn_end(struct tab_view_state *state)

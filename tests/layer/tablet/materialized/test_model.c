@@ -115,6 +115,7 @@ static const char *const probes[] = {
     "sql read in the order of fields",
     "view batch cut short",
     "view row changed in several batches",
+    "view row read again for its next batch",
     "view changes cut short", /* the rest follows from the time of the last change */
     "view part unchanged",    /* equal fingerprints stand for equal rows of the view */
     "view group updated by its difference", /* its totals can subtract a row's old part */

@@ -148,6 +148,26 @@ Test(materialized, other_columns_are_not_read_with_a_time_range_or_after_a_famil
     run_with_views(unnamed_cells, 1, NULL);
 }
 
+/* Their names do not all fit into a filter. */
+static CH_WAITS void many_named_columns(void)
+{
+    const char *columns = "";
+    for (int i = 0; i < 400; i++)
+        columns =
+            TEXT("%s, LENGTH(f['reading.of.sensor.%d.in.a.long.name']) AS c%d", columns, 10 * i, i);
+    create_view("v", TEXT("SELECT _key%s FROM t ORDER BY _key", columns));
+    add_versions("a", "f:reading.of.sensor.70.in.a.long.name", 0, 1, "abc");
+    char *large = memset(BASE_NEW_ARRAY(&arena, char, (17 << 20) + 1), 'x', 17 << 20);
+    OK(cell_set(client, "a", "unnamed", 0, base_bytes_str(large), ch_in(env, 60 * CH_S)));
+    await_view("v");
+    cr_assert_str_eq(result_of("SELECT c6, c7 FROM v"), "NULL 3 ");
+}
+
+Test(materialized, a_view_of_hundreds_of_columns_reads_no_others_of_their_family)
+{
+    run_with_views(many_named_columns, 1, NULL);
+}
+
 /* Only an old version of a column that the query does not name puts the row into the time range.
  * It expires only because it has a newer version, which the view never reads. */
 static CH_WAITS void existence(void)
@@ -282,6 +302,46 @@ static CH_WAITS void long_expiry_with_failures(void)
     cr_assert_gt(ch_sim_probe_count(cell->sim, "view batch repeated"), repeated);
 }
 LONG_ROW_TEST(long_expiry_with_failures)
+
+static CH_WAITS void create_at_first_server(const char *id, const char *query)
+{
+    create_view(id, query);
+    if (server_of(tablets_of(state_table_of(id))->tablets[0]) != 0)
+        CALL("MoveTablet", "{'table':'%s','server':'0'}", state_table_of(id));
+    await_view(id);
+}
+
+static uint64_t long_row_batches(void)
+{
+    return ch_sim_probe_count(cell->sim, "view row changed in several batches");
+}
+
+/* Each member of a group repeats the long key, so three views take many batches for this row. They
+ * must leave one of their server's turns to a small view. */
+static CH_WAITS void long_rows_beside_a_small_view(void)
+{
+    const char *row = TEXT("%04000d", 1);
+    set_level_of_all("7");
+    modify("f", "'update':{'gcRule':{}}");
+    CALL("CreateTable",
+         "{'parent':'" CELL_INSTANCE "','tableId':'u','table':{'columnFamilies':{'f':{}}}}");
+    create_at_first_server("small", "SELECT _key FROM u ORDER BY _key");
+    for (int i = 0; i < 3; i++)
+        create_at_first_server(TEXT("v%d", i),
+                               "SELECT _timestamp AS t, MAX(x) AS m" SERIES "GROUP BY 1");
+    OK(ch_fault_set(cell->servers[0].env, "view_write", "delay:30"));
+    add_versions(row, "f:x", 0, 4000, "1");
+    pass_time(300 * CH_MS);
+    CALL("MutateRow", "{'tableName':'" CELL_INSTANCE "/tables/u','rowKey':<r>,'mutations':[%s]}",
+         set_cell("f:x", 0, ""));
+    while (!*result_of("SELECT * FROM small"))
+        pass_time(20 * CH_MS);
+    uint64_t before = long_row_batches();
+    for (int i = 0; i < 3; i++)
+        has_rows(TEXT("v%d", i), 4000);
+    cr_assert_lt(before, long_row_batches(), "the small view has waited for all %" PRIu64, before);
+}
+LONG_ROW_TEST(long_rows_beside_a_small_view)
 
 /* ---- idle views ---- */
 

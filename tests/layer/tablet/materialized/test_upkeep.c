@@ -274,6 +274,25 @@ Test(materialized, on_full_disks_rows_leave_a_view_and_other_changes_wait)
     run_with_views(full_disks, 1, NULL);
 }
 
+/* The group must be computed from its members, because the deleted row had the maximum. */
+static CH_WAITS void maximum_on_full_disks(void)
+{
+    write_numbers(0, 3, 0, 0);
+    create_view("v", "SELECT '*' AS _key, MAX(f['x']) AS m FROM t GROUP BY 1");
+    set_full(true);
+    mutate(key_of(2), "{'deleteFromRow':{}}");
+    pass_time(10 * CH_S);
+    cr_assert_str_eq(result_of("SELECT m FROM v"), "0001 ");
+    CALL("DropRowRange", "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
+    pass_time(10 * CH_S);
+    cr_assert_str_eq(result_of("SELECT m FROM v"), "");
+}
+
+Test(materialized, on_full_disks_a_deleted_maximum_leaves_a_view)
+{
+    run_with_views(maximum_on_full_disks, 1, NULL);
+}
+
 static CH_WAITS void first_fill_without_room(void)
 {
     write_numbers(0, 2, 0, 0);
