@@ -234,7 +234,7 @@ async function answers() {
     materialized: true, // marks an archive that has makeMaterialized's views
     sparse: true, // marks one that has SPARSE too
     rows: await rowsOf('events'),
-    viewed: await viewed().catch(missing),
+    viewed: await viewed().catch(error => assert.match(error.message, /^3 INVALID_ARGUMENT: Table not found: latest$/)),
     copies: await rowsOf('copies').catch(missing),
     restored: await rowsOf('restored').catch(missing),
     counts: await table.instance.table('counts').getRows().then(([rows]) => rows[0].data, missing),

@@ -135,7 +135,8 @@ async function main() {
     });
     await close(connections);
     // A stopping task refuses a call that crosses its GOAWAY. gRPC sends such a call again, unless it is told not to, as here.
-    assert.deepStrictEqual(failures.filter(text => !/Stream refused/.test(text)), []);
+    // grpc-js has another text for that refusal if it comes while the request is being written.
+    assert.deepStrictEqual(failures.filter(text => !/Stream refused|NGHTTP2_REFUSED_STREAM/.test(text)), []);
     return `${calls} calls, ${failures.length} refused`;
   });
 }
