@@ -48,12 +48,13 @@ give_up() {
 }
 # The first refusal passes by itself, when logs are trimmed. So this goes on until refusals last for seconds. Then often only deletes
 # can make room; tests/sim/cell/test_full.c makes sure of that case.
-count=0 said= refusals=0
+count=0 said= status= refusals=0
 while [ $count -lt 800 ] && [ $refusals -lt 8 ]; do
   [ $refusals = 0 ] || sleep 0.5
   if said=$(put "n$count"); then count=$((count + 1)) refusals=0; continue; fi
   grep -q RESOURCE_EXHAUSTED <<<"$said" || give_up "put $count: $said"
-  [ $((++refusals)) != 4 ] || status=$("$strata" status 2>&1) # between two refusals
+  # Trimmed logs can end the refusal for a moment between two puts, so one look at the status may miss it.
+  [[ $((++refusals)) -lt 4 || $status = *'writing new data'* ]] || status=$("$strata" status 2>&1)
 done
 grep -q 'no space: the disks of m1 are [0-9]* % full; delete data or add machines' <<<"$said" || give_up "put $count: $said"
 grep -q 'disks over ' <<<"$status" && grep -q 'writing new data has made no progress' <<<"$status" || fail "strata status: $status"
