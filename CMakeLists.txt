@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 4.4)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "")
 endif()
-project(strata VERSION 1.4.0 LANGUAGES C CXX)
+project(strata VERSION 1.5.0 LANGUAGES C CXX)
 set(STRATA_LEVEL 7) # the feature level: docs/internals/hacking.md, changing a format
 
 # The folders to build, in order. A part of the stack builds and tests alone: -DSTRATA_LAYERS=…

@@ -57,7 +57,7 @@ spec:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: strata } } }
       containers:
         - name: machine
-          image: strata:1.4.0
+          image: strata:1.5.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           ports:
             - { name: datastore, containerPort: 8081 }

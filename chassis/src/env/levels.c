@@ -10,9 +10,10 @@
 enum { WORD_BYTES_MAX = 80 };
 
 static const struct ch_level levels[] = {
-    [7] = { "unreleased",
+    [7] = { "1.5.0",
             "backups that record their feature level; automatic replacement of lost txservers; "
-            "materialized views with Google's rules for NULL, and with long rows" },
+            "materialized views with Google's rules for NULL, and with long rows; "
+            "deleting a project" },
     [6] = { "1.4.0", "materialized views; automatic scaling; indexes of keys inside entity values; "
                      "compressed logs; separate files for old versions; imports, clones and bulk "
                      "deletes that outlive their server" },
