@@ -1,8 +1,9 @@
 // bigtable.js: Bigtable's features, all of which a backup has.
 'use strict';
-const { isDeepStrictEqual } = require('util');
-const { assert, parallel, range, until } = require('../../clients/check');
+const { assert, parallel, range } = require('../../clients/check');
 const { INSTANCE } = require('./client');
+
+const LONG_ROW_RESULTS = 12000; // Below feature level 7, a row fails with some 9,000.
 
 const BIGTABLE = [{
   name: 'logical views with sketches, time zones and subqueries',
@@ -29,11 +30,9 @@ const BIGTABLE = [{
     await create('logical', 'cats', "SELECT n FROM herds WHERE species = 'cat'");
     await this.catsAre(client, 'a', 'c');
   },
-  catsAre(client, ...pets) {
-    const read = query => client.sql(query).catch(error => assert.match(error.message, /fill/));
-    const queries = ['SELECT n FROM cats', "SELECT CAST(pet AS STRING) AS pet FROM by_species WHERE species = 'cat'",
-      'SELECT COUNT(*) AS n FROM not_dogs'];
-    return until(`the cats are ${pets}`, async () => isDeepStrictEqual(await Promise.all(queries.map(read)), [[{ n: pets.length }], pets.map(pet => ({ pet })), [{ n: pets.length }]]));
+  async catsAre(client, ...pets) {
+    await client.untilView("SELECT CAST(pet AS STRING) AS pet FROM by_species WHERE species = 'cat'", pets.map(pet => ({ pet })));
+    for (const query of ['SELECT n FROM cats', 'SELECT COUNT(*) AS n FROM not_dogs']) await client.untilView(query, [{ n: pets.length }]);
   },
   async verify(client) {
     await this.catsAre(client, 'a', 'c');
@@ -71,6 +70,42 @@ const BIGTABLE = [{
       [{ k: 'large', v: null, n: 100000 }, { k: 'often', v: 'v299', n: null }, { k: 'wide', v: 'v250', n: null }]);
     const { stats } = await client.rest('GET', `/v2/${INSTANCE}/tables/shapes?view=STATS_VIEW`);
     assert(stats.rowCount >= 3 && stats.rowCount <= 5 && stats.logicalDataBytes >= 130000, JSON.stringify(stats)); // Garbage may still count.
+  },
+}, {
+  name: 'a materialized view of a long row, and one that leaves out a group without input',
+  numbers: count => range(count).join(),
+  async use(client) {
+    await client.createTable('series', { long: this.numbers(LONG_ROW_RESULTS), blank: '' });
+    const views = {
+      points: "SELECT point, _key AS series FROM series, UNNEST(SPLIT(CAST(f['q'] AS STRING))) AS point WHERE point != '' ORDER BY point, series",
+      lengths: "SELECT _key AS series, SUM(NULLIF(LENGTH(f['q']), 0)) AS n FROM series GROUP BY series",
+    };
+    for (const [id, query] of Object.entries(views)) await client.strata('view', 'create', id, '--materialized', query);
+    await this.pointsAre(client, LONG_ROW_RESULTS);
+  },
+  async pointsAre(client, count) {
+    await client.untilView('SELECT COUNT(*) AS n FROM points', [{ n: count }]);
+    await client.untilView('SELECT n FROM lengths', [{ n: this.numbers(count).length }]);
+  },
+  async verify(client) {
+    await this.pointsAre(client, LONG_ROW_RESULTS);
+    await client.write('series', { long: this.numbers(3) });
+    await this.pointsAre(client, 3);
+  },
+}, {
+  name: 'families, a change stream, views, protection and an instance, from the command',
+  async use(client) {
+    for (const line of ['table create events --families log,old', 'family create events totals:never:intsum', 'family delete events old --yes',
+      'family set-gc events log maxage=7d or maxversions=3 and maxage=1d --yes', 'table change-stream events --keep 3d', 'table protect events',
+      'view create recent --table events --columns log:*', 'view protect recent', 'instance create metrics']) await client.strata(...line.split(' '));
+    this.shown = await client.strata('table', 'show', 'events');
+    assert.match(this.shown, /protected +yes[^]*change stream .*3d[^]*log .*maxversions=3.*\ntotals .*intsum\n$/);
+  },
+  async verify(client) {
+    assert.strictEqual(await client.strata('table', 'show', 'events'), this.shown);
+    for (const object of [['table', 'events'], ['view', 'recent']])
+      await assert.rejects(client.strata(object[0], 'delete', object[1], '--yes'), /protect/);
+    assert.match(await client.strata('instance', 'list'), /\bmetrics\b/);
   },
 }];
 

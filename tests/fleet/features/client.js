@@ -3,9 +3,12 @@
 const assert = require('assert');
 const fs = require('fs');
 const https = require('https');
+const { dirname } = require('path');
 const { json } = require('stream/consumers');
+const { isDeepStrictEqual } = require('util');
 const { execute } = require('../../../bench/calls/host');
 const { Channel, field, varint } = require('../../../bench/failover/grpc');
+const { until } = require('../../clients/check');
 
 const PROJECT = 'shop', INSTANCE = `projects/${PROJECT}/instances/main`, DATASTORE_PORT = 8081, BIGTABLE_PORT = 8086;
 process.env.DATASTORE_PROJECT_ID = PROJECT;
@@ -31,11 +34,19 @@ class Client {
     return (await this.strata('sql', query, '--instance', 'main', '--json')).split('\n').filter(Boolean).map(line => JSON.parse(line));
   }
 
+  // A materialized view lags behind its table, and cannot be read while it is filled.
+  async untilView(query, rows) {
+    let found;
+    const read = () => this.sql(query).catch(error => assert.match(error.message, /fill/));
+    await until(async () => isDeepStrictEqual(found = await read(), rows)).catch(error => assert.fail(`${query} gave ${JSON.stringify(found)}: ${error.message}`));
+  }
+
   async count(database, from) {
     return Number((await this.strata('gql', `SELECT COUNT(*) AS n FROM ${from}`, '--database', database)).match(/\d+/)[0]);
   }
 
   file(name, text) {
+    fs.mkdirSync(dirname(`${this.cluster.dir}/${name}`), { recursive: true });
     fs.writeFileSync(`${this.cluster.dir}/${name}`, text);
     return name;
   }

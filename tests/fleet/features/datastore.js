@@ -5,6 +5,7 @@ const { PROJECT, database, key } = require('./client');
 const { Documents } = require('./documents');
 
 const ORDERS = 200, TRANSFERS = 60, TENANTS = 300;
+const TICKETS = 10000; // A merge join reads in bulk from some 4,000 matches, and a restore needs several commits for so many rows.
 const documents = new Documents('documents');
 
 const orderIds = async (client, query) => (await client.query('orders', query)).map(entity => Number(entity.key.path[0].id));
@@ -128,6 +129,50 @@ const DATASTORE = [{
       c: { doubleValue: 2.5 },
       n: { entityValue: { properties: { price: { doubleValue: 3, excludeFromIndexes: true } } } },
     });
+  },
+}, {
+  name: "imports of a directory, of batch-write-item's file and of bq load's CSV, with omitted and renamed columns",
+  async use(client) {
+    const load = (path, ...flags) => client.strata('import', path, '--kind', 'Loaded', '--database', 'orders', '--key', 'id', ...flags);
+    for (const i of range(2)) client.file(`parts/part-${i}.csv`, `id,__v__,notes\npart${i},${i},secret\n`);
+    await load('parts', '--omit', 'notes', '--rename', '__v__:v');
+    await load(client.file('batch.json', '{"Things":[{"PutRequest":{"Item":{"id":{"S":"batch"},"v":{"N":"7"}}}}]}'), '--from', 'dynamodb');
+    await load(client.file('bq.csv', 'bq,y\n'), '--schema', 'id:string,v:boolean');
+  },
+  async verify(client) {
+    const found = (await client.query('orders', 'SELECT * FROM Loaded')).map(entity => [entity.key.path[0].name, entity.properties]);
+    assert.deepStrictEqual(Object.fromEntries(found), {
+      batch: { v: { integerValue: '7' } },
+      bq: { v: { booleanValue: true } },
+      part0: { v: { integerValue: '0' } },
+      part1: { v: { integerValue: '1' } },
+    });
+  },
+}, {
+  name: 'aggregations over a large merge join, and a full last page',
+  async use(client) {
+    const lines = range(TICKETS).map(i => `${i + 1},${i % 2},${i % 3 ? 1 : 0},${i}\n`);
+    await client.strata('import', client.file('tickets.csv', `__key__,odd,open,n\n${lines.join('')}`), '--kind', 'Ticket', '--database', 'tickets');
+  },
+  async verify(client) {
+    assert.strictEqual(await client.count('tickets', 'Ticket WHERE odd = 1 AND open = 1'), range(TICKETS).filter(i => i % 2 && i % 3).length);
+    for (const [limit, moreResults] of [[9, 'MORE_RESULTS_AFTER_LIMIT'], [10, 'NO_MORE_RESULTS']]) {
+      const { batch } = await client.datastore('runQuery', 'tickets', { gqlQuery: { queryString: `SELECT * FROM Ticket WHERE n < 10 LIMIT ${limit}`, allowLiterals: true } });
+      assert.deepStrictEqual([batch.entityResults.length, batch.moreResults], [limit, moreResults]);
+    }
+  },
+}, {
+  name: 'a database without entities, with a concurrency mode and a TTL policy from the command',
+  async use(client) {
+    await client.strata('put', 'Token/1', '{}', '--database', 'emptied');
+    await client.strata('delete', 'Token/1', '--database', 'emptied');
+    await client.strata('database', 'update', 'emptied', '--concurrency', 'pessimistic');
+    await client.strata('ttl', 'set', 'Token', 'issued', '--offset', '2d', '--yes', '--database', 'emptied');
+  },
+  async verify(client) {
+    assert.match(await client.strata('database', 'list'), /emptied .*pessimistic/i);
+    assert.match(await client.strata('ttl', 'list', '--database', 'emptied'), /^Token +issued .*2d/m);
+    assert.deepStrictEqual(await client.query('emptied', 'SELECT owner.__key__ FROM Token'), []);
   },
 }, {
   name: 'many namespaces with an index for equalities, a TTL policy and statistics',

@@ -2,7 +2,7 @@
 // cluster. Its first machine is then degraded, and is the only one to survive.   node main.js STRATA
 // A feature's `use` leaves something in a cluster, and its `verify` finds that after the restore or the recovery.
 'use strict';
-const { spawnSync } = require('child_process');
+const { execFileSync, spawnSync } = require('child_process');
 const path = require('path');
 const { Cluster } = require('../../../bench/calls/cluster');
 const { FaultyCluster } = require('../../../bench/failover/cluster');
@@ -49,7 +49,7 @@ async function verify(stage, client, features) {
 
 async function restore(client) {
   await client.strata('backup', 'create', 'vault');
-  await spare.startHosts([]);
+  await spare.startHosts(['--shards', '3']); // The databases then begin on other shards than in the first cluster.
   const restored = await connect(spare);
   await restored.strata('backup', 'restore', `${cluster.dir}/vault`);
   return restored;
@@ -90,6 +90,25 @@ async function main() {
     }
     assert.strictEqual(await restored.count('half', 'Sale'), await client.count('half', 'Sale'));
     assert.deepStrictEqual(await restored.sql('SELECT COUNT(*) AS n FROM first_copy'), [{ n: 1 }]);
+  });
+  await check('strata copy does not follow a source that has lost a kind', async () => {
+    const copy = (...flags) => restored.strata('copy', 'datastore', '--database', 'half', '--project', PROJECT,
+      ...client.copyFlags('from', 'datastore'), ...restored.copyFlags('to', 'datastore'), '--catch-up', ...flags);
+    const sales = await client.count('half', 'Sale');
+    await client.strata('delete', '--kinds', 'Sale', '--yes', '--database', 'half');
+    await assert.rejects(copy(), /the source lacks/);
+    assert.strictEqual(await restored.count('half', 'Sale'), sales);
+    await copy('--allow-mass-delete');
+    assert.strictEqual(await restored.count('half', 'Sale'), 0);
+  });
+  await check('the recovered cluster returns after its certificates have expired', async () => {
+    const tickets = await client.count('tickets', 'Ticket');
+    cluster.kill(1);
+    execFileSync('bash', ['-ec', '. "$0"; expire h1/credentials h1/admin', `${__dirname}/../dates.sh`], { cwd: cluster.dir });
+    assert.match(await client.strata('ca', 'renew'), /machine m1 has a new certificate/);
+    await client.strata('up');
+    await until('both endpoints are ready', () => client.isReady());
+    assert.strictEqual(await client.count('tickets', 'Ticket'), tickets);
   });
 }
 

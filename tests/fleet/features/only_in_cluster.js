@@ -1,9 +1,12 @@
 // only_in_cluster.js: the features that no backup has. They are used after the backup, which is in the directory "vault".
 'use strict';
-const { assert, range, until } = require('../../clients/check');
+const { execute, signalAll } = require('../../../bench/calls/host');
+const { assert, range, sleep, until } = require('../../clients/check');
 const serveS3 = require('../../clients/s3');
 const { INSTANCE, database, key } = require('./client');
 const { ORDERS, documents, orderIds } = require('./datastore');
+
+const STALL_MS = 6000; // It outlasts a lease.
 
 const operations = async client => (await client.json('operations', 'list')).operations;
 
@@ -23,9 +26,10 @@ const ONLY_IN_CLUSTER = [{
 }, {
   name: 'entities in an added shard',
   async use(client) {
+    const added = (await client.strata('shards')).match(/^shard-/gm).length;
     await client.strata('shards', 'add', '1');
-    await until('it has three voters', async () => /^shard-4 .*\(voter.*\(voter/m.test(await client.strata('shards')));
-    await client.strata('entity-groups', 'move', 'Document/150', '-', '4', '--database', 'earlier');
+    await until('it has three voters', async () => new RegExp(`^shard-${added} .*\\(voter.*\\(voter`, 'm').test(await client.strata('shards')));
+    await client.strata('entity-groups', 'move', 'Document/150', '-', `${added}`, '--database', 'earlier');
     await client.strata('put', 'Note/1', '{}', '--database', 'earlier');
   },
   async verify(client) {
@@ -33,11 +37,15 @@ const ONLY_IN_CLUSTER = [{
     assert.strictEqual(await client.count('earlier', 'Note'), 2);
   },
 }, {
-  name: 'the settings of automatic scaling',
-  use: client => client.strata('shards', 'limit', '7'),
+  name: 'the settings of automatic scaling, and of the replacement of lost txservers',
+  async use(client) {
+    await client.strata('shards', 'limit', '17');
+    await client.strata('setting', 'set', 'replace-after', '30m');
+  },
   async verify(client) {
     assert.match(await client.strata('scaling'), /^scaling is on/);
-    assert.match(await client.strata('names'), /settings\/shards .* 0 7\b/);
+    assert.match(await client.strata('names'), /settings\/shards .* 0 17\b/);
+    assert.match(await client.strata('setting', 'list'), /replace-after +30m/);
   },
 }, {
   name: 'the kept copies of deleted tables',
@@ -55,6 +63,65 @@ const ONLY_IN_CLUSTER = [{
       await client.strata('table', 'undelete', 'gone', '--as', `${value}_copy`);
       assert.deepStrictEqual(await client.sql(`SELECT CAST(f['q'] AS STRING) AS value FROM ${value}_copy`), [{ value }]);
     }
+  },
+}, {
+  name: 'a table backup that has outlived its table',
+  async use(client) {
+    await client.createTable('ledger', { row: 'kept' });
+    await client.strata('table-backup', 'create', 'ledger', 'monday');
+    await client.strata('table', 'discard', 'ledger', '--yes');
+  },
+  async verify(client) {
+    await client.strata('table-backup', 'restore', 'monday', '--instance', 'main');
+    assert.deepStrictEqual(await client.sql("SELECT CAST(f['q'] AS STRING) AS value FROM ledger"), [{ value: 'kept' }]);
+  },
+}, {
+  name: 'a deleted project, which only its backup brings back',
+  inProject: (client, ...args) => client.strata(...args, '--project', 'closed'),
+  async use(client) {
+    this.token = client.cluster.token('closed');
+    await this.inProject(client, 'put', 'Note/1', '{"text": "of the closed project"}');
+    for (const table of ['live', 'dead']) await client.strata('table', 'create', `projects/closed/instances/main/tables/${table}`, '--families', 'f');
+    await this.inProject(client, 'table', 'delete', 'dead', '--yes');
+    await client.strata('backup', 'create', 'closing', '--database', 'closed/(default)');
+    await client.strata('project', 'delete', 'closed', '--yes');
+  },
+  async verify(client) {
+    const asOwner = Object.assign(Object.create(client), { token: this.token });
+    await assert.rejects(asOwner.rest('GET', '/v1/projects/closed/databases'), { status: 'UNAUTHENTICATED' });
+    for (const list of [['table', 'list'], ['table', 'deleted']]) assert.doesNotMatch(await client.strata(...list), /closed/);
+    await assert.rejects(this.inProject(client, 'get', 'Note/1'), /there is no Note/);
+    await client.strata('backup', 'restore', 'closing');
+    assert.match(await this.inProject(client, 'get', 'Note/1'), /of the closed project/);
+  },
+}, {
+  name: 'a stall of the clustermasters, which restarts no tabletserver',
+  async use({ cluster }) {
+    const running = kind => cluster.processes().filter(task => task.kind === kind);
+    const masters = running('clustermaster'), before = running('tabletserver');
+    assert(masters.length && before.length);
+    signalAll(masters, 'SIGSTOP');
+    await sleep(STALL_MS);
+    signalAll(masters, 'SIGCONT');
+    await until('the cluster is healthy', async () => (await cluster.ask(1, 'status')).ok);
+    assert.deepStrictEqual(running('tabletserver'), before);
+  },
+  verify(client) {
+    return this.use(client);
+  },
+}, {
+  name: 'a support bundle, which has no stored value',
+  async bundle(client, file) {
+    await client.strata('support-bundle', file);
+    const read = async pattern => (await execute('tar', ['-xOf', file, '--wildcards', pattern], { cwd: client.cluster.dir, maxBuffer: Infinity })).stdout;
+    assert.match(await read('*/tasks.json'), /txserver/);
+    assert.strictEqual(/of the closed project|PRIVATE KEY/.exec(await read('*'))?.[0], undefined);
+  },
+  use(client) {
+    return this.bundle(client, 'before.tar.gz');
+  },
+  verify(client) {
+    return this.bundle(client, 'after.tar.gz');
   },
 }, {
   name: 'the setting for queries without their index',
