@@ -1,5 +1,6 @@
 // A secured cluster of a release is upgraded, rolled back, upgraded again and finished, while clients write through both APIs.
-// At each stage it has every acknowledged write and every past state. Afterwards the newest formats hold the release's data too.
+// At each stage it has every acknowledged write and every past state, and its views follow their table.
+// Afterwards the newest formats hold the release's data too.
 // It has three machines, or with ZONES=1 two zones and a witness. tests/clients/upgrade/released runs this:   node upgrade.js OLD_BIN
 'use strict';
 const { spawnSync } = require('child_process');
@@ -10,7 +11,7 @@ const { APIS } = require('../../bench/failover/apis');
 const { FaultyCluster } = require('../../bench/failover/cluster');
 const { Load, now } = require('../../bench/failover/load');
 const { assert, check, script, sleep, until } = require('../clients/check');
-const { Client } = require('./features/client');
+const { Client, INSTANCE } = require('./features/client');
 const { Documents } = require('./features/documents');
 
 if (spawnSync('unshare', ['--net', 'true']).status !== 0) {
@@ -48,6 +49,31 @@ async function untilServing() {
   for (const client of clients) await until(`host ${client.number} is ready`, () => client.isReady());
 }
 
+// The release's views follow a table that changes at each stage. 1.3.0 has no materialized views, so it gets logical ones.
+const pets = {
+  species: {},
+  async create(client) {
+    await client.createTable('pets', {});
+    const kind = commandVersion().startsWith('1.3.') ? 'logical' : 'materialized';
+    const views = {
+      herds: "SELECT CAST(f['q'] AS STRING) AS species, COUNT(*) AS n FROM pets GROUP BY species",
+      by_species: "SELECT CAST(f['q'] AS STRING) AS species, _key AS pet FROM pets ORDER BY species, pet",
+    };
+    for (const [id, query] of Object.entries(views)) await client.rest('POST', `/v2/${INSTANCE}/${kind}Views?${kind}ViewId=${id}`, { query });
+    await this.change(client);
+  },
+  // It adds a cat, and turns the previous one into a dog.
+  async change(client) {
+    const count = Object.keys(this.species).length, rows = { [`pet${count}`]: 'cat', ...count && { [`pet${count - 1}`]: 'dog' } };
+    Object.assign(this.species, rows);
+    client.bigtable.session?.destroy(); // Its server may have restarted since.
+    await client.write('pets', rows);
+    await client.untilView('SELECT CAST(pet AS STRING) AS pet, species FROM by_species ORDER BY pet',
+      Object.entries(this.species).map(([pet, species]) => ({ pet, species })));
+    await client.untilView('SELECT species, n FROM herds ORDER BY species', [{ species: 'cat', n: 1 }, ...count ? [{ species: 'dog', n: count }] : []]);
+  },
+};
+
 async function start() {
   await (ZONES ? startZones() : cluster.startHosts([]));
   [zones, clients] = [ZONES ? cluster.hosts : [1], hostsOf.Datastore].map(hosts => hosts.map(host => new Client(cluster, host)));
@@ -55,6 +81,7 @@ async function start() {
   await untilServing();
   for (const load of loads) await load.prepare();
   await documents.create(clients[0], 10);
+  await pets.create(clients[0]);
   for (const zone of zones) await zone.strata('setting', 'set', 'spread-commits', '0'); // or the quiet shards would merge
   for (const move of [['-', 'Document/150', '1'], ['Document/150', '-', '2']]) await zones[0].strata('entity-groups', 'move', ...move, '--database', 'documents');
   await zones[0].strata('backup', 'create', 'vault');
@@ -89,6 +116,7 @@ const stage = (name, work) => check(name, async () => {
     const before = [...acknowledged.values()].map(keys => [keys, keys.length]);
     await until('each shard and tablet takes writes', () => before.every(([keys, count]) => keys.length > count));
   }
+  await pets.change(clients[0]);
   await documents.snapshot(clients[0]);
   for (const client of clients) await documents.verifyAllTimes(client);
   for (const zone of zones.slice(0, 2)) assert.match(await zone.strata('check'), /nothing is wrong/);
