@@ -1,8 +1,9 @@
 /* proto_slot.c: see proto_slot.h. */
 #include "proto_slot.h"
 
-ProtobufCMessage *ch__proto_new(const ProtobufCMessageDescriptor *descriptor,
-                                struct base_arena *arena)
+/* protobuf-c casts each message's initializer to one type, so clang's UBSan would stop here. */
+__attribute__((no_sanitize("function"))) ProtobufCMessage *ch__proto_new(
+    const ProtobufCMessageDescriptor *descriptor, struct base_arena *arena)
 {
     ProtobufCMessage *message = base_arena_alloc(arena, descriptor->sizeof_message);
     descriptor->message_init(message);
