@@ -3,7 +3,11 @@
 # A directory that is named after no layer has tests of the whole cluster, unless its declaration sets STRATA_TESTED_LAYER.
 set_property(DIRECTORY PROPERTY TEST_INCLUDE_FILES)
 find_program(MOLD mold) # links the hundreds of test programs several times as fast as ld
-if(MOLD)
+if(MOLD) # Debian 13's mold cannot read the linker scripts of GCC 16.
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold MOLD_WORKS)
+endif()
+if(MOLD_WORKS)
   set(CMAKE_LINKER_TYPE MOLD)
 endif()
 file(GLOB declarations CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cmake ${CMAKE_CURRENT_SOURCE_DIR}/*/*/*.cmake)
