@@ -5,7 +5,7 @@
 # shellcheck source=story.sh
 . "$(dirname "$0")/story.sh"
 # shellcheck source=dates.sh
-. "$(dirname "$0")/dates.sh"
+. "$here/dates.sh"
 story_begin 5
 all=("$net".{1,2,3})
 first() { on 1 "$strata" "$@"; }

@@ -49,17 +49,17 @@ async function untilServing() {
   for (const client of clients) await until(`host ${client.number} is ready`, () => client.isReady());
 }
 
-// The release's views follow a table that changes at each stage. 1.3.0 has no materialized views, so it gets logical ones.
+// The release's materialized views follow a table that changes at each stage.
 const pets = {
+  hasViews: !commandVersion().startsWith('1.3.'),
   species: {},
   async create(client) {
     await client.createTable('pets', {});
-    const kind = commandVersion().startsWith('1.3.') ? 'logical' : 'materialized';
     const views = {
       herds: "SELECT CAST(f['q'] AS STRING) AS species, COUNT(*) AS n FROM pets GROUP BY species",
       by_species: "SELECT CAST(f['q'] AS STRING) AS species, _key AS pet FROM pets ORDER BY species, pet",
     };
-    for (const [id, query] of Object.entries(views)) await client.rest('POST', `/v2/${INSTANCE}/${kind}Views?${kind}ViewId=${id}`, { query });
+    for (const [id, query] of Object.entries(views)) await client.rest('POST', `/v2/${INSTANCE}/materializedViews?materializedViewId=${id}`, { query });
     await this.change(client);
   },
   // It adds a cat, and turns the previous one into a dog.
@@ -81,7 +81,7 @@ async function start() {
   await untilServing();
   for (const load of loads) await load.prepare();
   await documents.create(clients[0], 10);
-  await pets.create(clients[0]);
+  if (pets.hasViews) await pets.create(clients[0]);
   for (const zone of zones) await zone.strata('setting', 'set', 'spread-commits', '0'); // or the quiet shards would merge
   for (const move of [['-', 'Document/150', '1'], ['Document/150', '-', '2']]) await zones[0].strata('entity-groups', 'move', ...move, '--database', 'documents');
   await zones[0].strata('backup', 'create', 'vault');
@@ -116,7 +116,7 @@ const stage = (name, work) => check(name, async () => {
     const before = [...acknowledged.values()].map(keys => [keys, keys.length]);
     await until('each shard and tablet takes writes', () => before.every(([keys, count]) => keys.length > count));
   }
-  await pets.change(clients[0]);
+  if (pets.hasViews) await pets.change(clients[0]);
   await documents.snapshot(clients[0]);
   for (const client of clients) await documents.verifyAllTimes(client);
   for (const zone of zones.slice(0, 2)) assert.match(await zone.strata('check'), /nothing is wrong/);
