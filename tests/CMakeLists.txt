@@ -9,6 +9,10 @@ if(MOLD) # Debian 13's mold cannot read the linker scripts of GCC 16.
 endif()
 if(MOLD_WORKS)
   set(CMAKE_LINKER_TYPE MOLD)
+else() # A test lists its doubles in any order, and ld searches a library only once unless it is in a group.
+  foreach(rule CMAKE_C_LINK_EXECUTABLE CMAKE_CXX_LINK_EXECUTABLE)
+    string(REPLACE "<LINK_LIBRARIES>" "-Wl,--start-group <LINK_LIBRARIES> -Wl,--end-group" ${rule} "${${rule}}")
+  endforeach()
 endif()
 file(GLOB declarations CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/*.cmake ${CMAKE_CURRENT_SOURCE_DIR}/*/*/*.cmake)
 foreach(declaration IN LISTS declarations)
