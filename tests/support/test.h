@@ -85,11 +85,12 @@ static inline void shim_fail(const char *file, int line, const char *what, const
 #define cr_expect cr_assert
 #define cr_expect_eq cr_assert_eq
 #define cr_expect_lt cr_assert_lt
+#define cr_expect_leq cr_assert_leq
 #define cr_expect_gt cr_assert_gt
 #define cr_expect_not cr_assert_not
 #define cr_expect_null cr_assert_null
 #define cr_expect_str_eq cr_assert_str_eq
-#define cr_expect_str_empty(a, ...) cr_assert_str_eq(a, "", ##__VA_ARGS__)
+#define cr_expect_str_empty cr_assert_str_empty
 #define cr_expect_str_not_empty(a, ...) cr_assert_str_neq(a, "", ##__VA_ARGS__)
 #define cr_assert_not(cond, ...) shim_check(!(cond), "not " #cond, ##__VA_ARGS__)
 #define cr_assert_eq(a, b, ...) shim_check((a) == (b), #a " == " #b, ##__VA_ARGS__)
@@ -101,6 +102,7 @@ static inline void shim_fail(const char *file, int line, const char *what, const
 #define cr_assert_null(a, ...) shim_check((a) == NULL, #a " is NULL", ##__VA_ARGS__)
 #define cr_assert_not_null(a, ...) shim_check((a) != NULL, #a " is not NULL", ##__VA_ARGS__)
 #define cr_assert_str_eq(a, b, ...) shim_check(strcmp(a, b) == 0, #a " is " #b, ##__VA_ARGS__)
+#define cr_assert_str_empty(a, ...) cr_assert_str_eq(a, "", ##__VA_ARGS__)
 #define cr_assert_str_neq(a, b, ...) shim_check(strcmp(a, b) != 0, #a " is not " #b, ##__VA_ARGS__)
 #define cr_assert_arr_eq(a, b, n, ...) shim_check(memcmp(a, b, n) == 0, #a " is " #b, ##__VA_ARGS__)
 #define cr_assert_float_eq(a, b, most, ...) \

@@ -1,9 +1,9 @@
 /* A support bundle leaves out the hot key of a view, which a real cluster reports only under
  * heavy load. tests/process/cli/support_bundle.js plants all other secrets and values. */
-#include <criterion/criterion.h>
 #include <stdlib.h>
 
 #include "support/redact.h"
+#include "test.h"
 
 static json_t *parse(const char *text)
 {
