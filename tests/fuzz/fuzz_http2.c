@@ -259,6 +259,7 @@ static bool one_round(void)
 {
     const struct timeval timeout = { 25 }; /* before the server's ping would hide a stall */
     peer = (struct connection){ .fd = socket(AF_INET, SOCK_STREAM, 0) };
+    BASE_ASSERT(peer.fd >= 0);
     setsockopt(peer.fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     setsockopt(peer.fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
     BASE_ASSERT(connect(peer.fd, (struct sockaddr *)&server, sizeof(server)) == 0);

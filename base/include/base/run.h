@@ -44,7 +44,7 @@ static inline uint8_t *base_run_put_number(uint8_t *at, uint64_t number)
 static inline void base_run_put(struct base_buf *run, const struct base_run_row *row)
 {
     size_t most = BASE_RUN_HEAD_MAX + row->rest.len + row->value.len;
-    if (run->cap - run->len < most)
+    if (!run->data || run->cap - run->len < most)
         base_buf_reserve(run, most);
     uint8_t *at = base_run_put_number(run->data + run->len, row->shared);
     at = base_run_put_number(at, row->rest.len);

@@ -177,6 +177,7 @@ static void flush(struct ch__watch *watch)
 static void resume(struct ch_timer *timer)
 {
     struct ch__h2_connection *connection = CONNECTION_OF(timer, resume);
+    // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the timer is a field of the connection.
     connection->paused = false;
     ch__watch_flush_soon(&connection->watch);
 }

@@ -147,7 +147,7 @@ static bool offer_bind(struct ch__port_share *share)
     char *path = share->name.sun_path;
     struct stat own;
 
-    if (fstat(share->offer, &own) != 0 ||
+    if (share->offer < 0 || fstat(share->offer, &own) != 0 ||
         snprintf(path, sizeof(share->name.sun_path), "%s/%08x=%x", directory(), share->key,
                  (unsigned)own.st_ino) >= (int)sizeof(share->name.sun_path))
         return false;

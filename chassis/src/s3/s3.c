@@ -330,6 +330,7 @@ struct base_status ch_s3_open(struct ch_env *env, const char *url, struct ch_s3_
 {
     const char *bucket = ch_s3_is_url(url) ? url + strlen(CH_S3_SCHEME) : "";
     int length = (int)strspn(bucket, CH__S3_ALNUM ".-_:");
+    // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): strspn stays within the string.
     if (!length || *bucket == '.' || (bucket[length] && bucket[length] != '/'))
         return base_status_make(BASE_INVALID_ARGUMENT, "%s is not of the form s3://BUCKET/PATH",
                                 url);

@@ -126,6 +126,7 @@ struct base_status cli_bigtable_wait(struct cli *cli, ProtobufCBinaryData operat
         return base_status_wrap(status, "%s was stopped", work);
     if (base_failed(status) && !ch_cancelled())
         return base_status_wrap(status, "%s goes on, but waiting for its end failed", work);
+    // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a call that succeeds sets `state`.
     if (base_status_drop(status) != BASE_OK || !state->done)
         return base_status_make(
             BASE_CANCELLED, "interrupted, but %s goes on in the cluster. To stop it, run:\n  %s",

@@ -109,6 +109,7 @@ static void deletion_cancel(void *arg)
                                  "the deletion may go on");
     if (!base_failed(d->status))
         d->status = deletion_follow(d);
+    d->operation = nullptr;
 }
 
 /* Ctrl-C cancels only the main fiber, so a step on another one runs to its end. A second Ctrl-C

@@ -12,8 +12,10 @@ enum { PATIENCE_S = 20 }; /* a job that is delayed for longer may miss a deadlin
  * Neither does a request for an index that the fill defines while the request is under way. */
 static bool changes_nothing(const struct job *job, const struct state *s)
 {
-    if (job->kind == INDEX)
+    if (job->kind == INDEX) {
+        BASE_ASSERT(job->database != ALL);
         return s->contents.index && !job->first[job->database]->contents.index;
+    }
     return s->contents.has_settings &&
            ((job->kind == PROTECT && job->on == s->contents.protected) ||
             (job->kind == RETAIN && job->on == (s->retained_since != 0)));

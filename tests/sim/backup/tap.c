@@ -160,8 +160,11 @@ CH_WAITS struct base_status tap_txn__stored_commit(struct txn_client *txn, const
                                                    ch_time deadline, uint64_t *at)
 {
     int d = database_of(database);
-    if (strcmp(database, "builds") == 0 && job_here() && commit->write_count)
-        job_here()->listed[database_of(base_bytes_cstr(&arena, commit->writes->key.key))] = true;
+    if (strcmp(database, "builds") == 0 && job_here() && commit->write_count) {
+        int listed = database_of(base_bytes_cstr(&arena, commit->writes->key.key));
+        BASE_ASSERT(listed >= 0);
+        job_here()->listed[listed] = true;
+    }
     if (d < 0 || !commit->write_count)
         return real_txn__stored_commit(txn, database, commit, deadline, at);
     struct effect e = effect_of(commit, model[d]->generation);

@@ -273,7 +273,7 @@ bool has_settled(unsigned servers)
             placed_group(world, leader, shard, &arena);
         for (size_t i = 0; group && i < group->n_members; i++)
             voters += group->members[i]->member->voter && group->members[i]->heard_ms < 2000;
-        if (voters != TXN_PLAN_MEMBERS * world->zone_count || voters != group->n_members)
+        if (!group || voters != TXN_PLAN_MEMBERS * world->zone_count || voters != group->n_members)
             return false;
     }
     return true;

@@ -42,9 +42,7 @@ static void lines_check(const char *path)
 
     cr_assert(file);
     while (fgets(line, sizeof(line), file)) {
-        char *typed = line;
-
-        line[strcspn(line, "#\n")] = '\0';
+        char *rest = line, *typed = strsep(&rest, "#\n");
         const char *expected = strsep(&typed, ":");
 
         if (!*expected)

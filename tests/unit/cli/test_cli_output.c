@@ -82,6 +82,7 @@ static void stderr_take(unsigned short columns)
     } else {
         cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
     }
+    BASE_ASSERT(ends[1] >= 0);
     real_stderr = dup(STDERR_FILENO);
     dup2(ends[1], STDERR_FILENO);
     close(ends[1]);

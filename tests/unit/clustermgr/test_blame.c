@@ -29,6 +29,7 @@ static void expect(const char *before, const char *failing, const char *after)
 
     for (size_t i = 0; i < count; i++)
         machines[i] = machine_of(before[i]);
+    // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): strspn stays within the string.
     for (const char *at = failing; *at; at += 2 + strspn(at + 2, "? "))
         links[link_count++] =
             (struct clu_link){ (size_t)(at[0] - '0'), (size_t)(at[1] - '0'), at[2] != '?' };

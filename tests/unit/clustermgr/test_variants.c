@@ -19,6 +19,7 @@ static struct clu_job_file shipped(const char *job, struct base_arena *arena)
     FILE *file = fopen(path, "r");
 
     cr_assert(file, "%s", path);
+    // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): fread returns at most its count.
     text[fread(text, 1, (1 << 14) - 1, file)] = '\0';
     fclose(file);
     return (struct clu_job_file){ base_bytes_str(text), path, true };

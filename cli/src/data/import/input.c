@@ -317,6 +317,7 @@ struct base_status cli_input_open(const char *path, const char *encoding, bool t
     struct stat about;
 
     *guessed = false;
+    // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): fdopen refuses -1 with EBADF.
     *file = standard ? fdopen(dup(STDIN_FILENO), "r") : fopen(path, "re");
     if (!*file || fstat(fileno(*file), &about) != 0)
         return base_status_errno(errno, "open");

@@ -50,11 +50,12 @@ static struct base_status file_add(struct cli_parts *parts, struct base_arena *a
                                    const char *path, uint64_t items)
 {
     enum cli_format format = format_of(path);
+    bool standard = strcmp(path, "-") == 0;
     struct stat file;
 
-    if (strcmp(path, "-") != 0 && stat(path, &file) != 0)
+    if (!standard && stat(path, &file) != 0)
         return base_status_errno(errno, path);
-    if (strcmp(path, "-") == 0 || !S_ISREG(file.st_mode))
+    if (standard || !S_ISREG(file.st_mode))
         return BAD("%s is not a regular file, so it can only be imported by itself", path);
     if (format && parts->format && format != parts->format)
         return BAD("%s and the files before it mix tables and JSON; import each format by itself",

@@ -111,6 +111,7 @@ static void add_horizons(const struct tab_tablet *tablet,
     size_t first = tab_horizons_search(set, base_buf_bytes(&tablet->start));
     size_t end =
         tablet->end.len ? tab_horizons_search(set, base_buf_bytes(&tablet->end)) : set.count;
+    BASE_ASSERT(end <= set.count);
     first -= first > 0; /* the tablet may begin within a prefix */
     versions->horizons = BASE_NEW_ARRAY(arena, horizon_t *, end - first);
     for (size_t i = first; i < end; i++)

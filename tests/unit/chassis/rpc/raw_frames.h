@@ -106,7 +106,7 @@ static inline int connect_from(const char *from, const char *address)
                               .sin_port = htons((uint16_t)atoi(strrchr(address, ':') + 1)),
                               .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     int fd = socket(AF_INET, SOCK_STREAM, 0);
-    BASE_ASSERT(bind(fd, (struct sockaddr *)&own, sizeof(own)) == 0);
+    BASE_ASSERT(fd >= 0 && bind(fd, (struct sockaddr *)&own, sizeof(own)) == 0);
     BASE_ASSERT(connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){ 60 }, sizeof(struct timeval));
     return fd;

@@ -71,7 +71,8 @@ RPC_TEST_REAL(tasks_that_share_a_port_serve_all_addresses_of_its_name_and_no_oth
     char sockets[] = "/tmp/hosts-XXXXXX";
     struct echo second = { t->env };
 
-    setenv("STRATA_SOCKETS", mkdtemp(sockets), 1);
+    cr_assert_not_null(mkdtemp(sockets));
+    setenv("STRATA_SOCKETS", sockets, 1);
     const char *port = front_start(t, "unix1.test", ":0");
 
     front_start(&second, "unix1.test", port);
@@ -147,7 +148,8 @@ RPC_TEST_REAL(the_directory_of_sockets_may_have_characters_that_mean_something_i
 {
     char sockets[] = "//tmp/a%2Fb ?c#d&\"\n\xff-XXXXXX";
 
-    setenv("STRATA_SOCKETS", mkdtemp(sockets), 1);
+    cr_assert_not_null(mkdtemp(sockets));
+    setenv("STRATA_SOCKETS", sockets, 1);
     cr_assert_eq(call(t, "127.0.0.1", front_start(t, "127.0.0.1", ":0"), false), BASE_OK);
     echo_stop_server(t, 0);
     cr_assert_eq(rmdir(sockets), 0);

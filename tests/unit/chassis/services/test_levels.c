@@ -19,7 +19,7 @@ static const char *line_of(FILE *file)
     static char line[1000];
 
     cr_assert(fgets(line, sizeof(line), file), "the page ends too early");
-    line[strcspn(line, "\n")] = '\0';
+    *strchrnul(line, '\n') = '\0';
     return line;
 }
 
