@@ -17,7 +17,7 @@
 #define TARGET "/backups"
 
 enum { SEEDS = 20, RUN_S = 20000, READERS = 2, KILLS = 3, TRIES_MAX = 40 };
-enum { CHUNK_ROWS = 60, TABLE_ROWS = 1500, QUERIES = 6 };
+enum { CHUNK_ROWS = 60, TABLE_ROWS = 1500, LONG_TABLE_ROWS = 16000, QUERIES = 6 };
 
 enum story {
     UNDER_ANOTHER_NAME, /* The source's writers go on, and share a tablet with the destination. */
@@ -45,6 +45,7 @@ static const char *const shortcuts[] = {
 
 static struct {
     enum story story;
+    bool is_long; /* A tablet of the table gets more files than a sublevel holds. */
     struct ds_api api;
     struct txn_client *txn;
     struct ch_sim_node *node;
@@ -212,7 +213,7 @@ static CH_WAITS void table_write(const char *table)
     struct tab_writer writer = { cell_env(), world.api.bigtable, ch_data_str(table),
                                  &without_aggregates };
 
-    for (uint64_t i = 0; i < TABLE_ROWS; i++) {
+    for (uint64_t i = 0; i < (world.is_long ? LONG_TABLE_ROWS : TABLE_ROWS); i++) {
         const char *text = cell_text(&cell.arena, i, 20 + cell_below(300));
         struct tab_cell one = { BASE_BYTES_LIT("f"), BASE_BYTES_EMPTY, base_bytes_str(text), 1000 };
         struct tab_row row = { base_bytes_str(TEXT("r%05" PRIu64, i)), &one, 1 };
@@ -327,11 +328,11 @@ static void run(void *arg)
 
 static void run_seed(uint64_t seed)
 {
+    bool is_long = seed % STORIES == TABLE && seed % 2;
+    const char *split = seed % 4 < 2 ? "--tablet-split-bytes=256KiB" : "--tablet-split-bytes=32KiB";
     const char *const limits[] = { "--retention=3600s", "--behind-bytes=256MiB",
                                    seed % 4 ? "--memtable-bytes=8KiB" : "--memtable-bytes=32KiB",
-                                   seed % 4 < 2 ? "--tablet-split-bytes=256KiB"
-                                                : "--tablet-split-bytes=32KiB",
-                                   NULL };
+                                   is_long ? "--tablet-split-bytes=2MiB" : split, NULL };
     struct cell_options options = { .thresholds = true,
                                     .patient = true,
                                     .no_statistics = true,
@@ -341,6 +342,7 @@ static void run_seed(uint64_t seed)
 
     memset(&world, 0, sizeof(world));
     world.story = (enum story)(seed % STORIES);
+    world.is_long = is_long;
     cell_watch();
     cell_begin(seed, &options);
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
