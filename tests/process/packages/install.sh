@@ -8,7 +8,9 @@ export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p DPKG_DEB_COMPRESSOR_TYPE=none
 . "$repo/tests/process/cli/expect.sh"
 
 "$repo/packages/build" "$1" "$dir" >"$dir/log" 2>&1 || { cat "$dir/log"; exit 1; }
-! grep -E 'unresolvable reference|found in none of the libraries' "$dir/log" || fail "the programs need more than Debian's libraries have, such as the compiler's own libstdc++"
+# A sanitized build is never shipped, and needs the compiler's own runtime.
+grep -q '^STRATA_SANITIZE:[A-Z]*=.' "$1/CMakeCache.txt" ||
+  ! grep -E 'unresolvable reference|found in none of the libraries' "$dir/log" || fail "the programs need more than Debian's libraries have, such as the compiler's own libstdc++"
 for package in "$dir"/*.deb; do
   dpkg-deb -c "$package" | grep -vE '^(drwxr-xr-x|-rw-r--r--|lrwxrwxrwx) root/root |^-rwxr-xr-x root/root .* \./usr/lib/strata/[0-9.]+/[a-z]+$' &&
     fail "$package: these have another mode or owner than they should"
