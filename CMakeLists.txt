@@ -4,7 +4,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "")
 endif()
 project(strata VERSION 1.5.0 LANGUAGES C CXX)
-set(STRATA_LEVEL 7) # the feature level: docs/internals/hacking.md, changing a format
+set(STRATA_LEVEL 8) # the feature level: docs/internals/hacking.md, changing a format
 
 # The folders to build, in order. A part of the stack builds and tests alone: -DSTRATA_LAYERS=…
 if(NOT STRATA_LAYERS OR "bench" IN_LIST STRATA_LAYERS) # a whole build gets the layers that are new since it was configured
