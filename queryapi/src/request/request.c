@@ -1,4 +1,5 @@
-/* request.c: the context of one request, its memory, its rows, and fresh ids. See server.h. */
+/* request.c: the context of one request, its memory, its rows, and its writes. See server.h. */
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "chassis/fault.h"
@@ -104,23 +105,20 @@ size_t qry_page_rows(const struct qry_server *server, size_t rows)
                : ch_sim_threshold(server->env, "queryapi rows of a page", 2, rows);
 }
 
-/* Ids are random, so that servers need not agree on them. Among a billion ids of one parent, the
- * next one meets an old one with a chance of 2e-7. Then an insert is refused or, if the commit
- * itself gave the id, tries another. For the same reason, ids that a client reserves are not
- * written down. */
-int64_t qry_id_of(uint64_t random)
+struct base_status qry_recoveries_read(struct qry_request *request, uint64_t *recoveries)
 {
-    int64_t id = (int64_t)(random >> 12);
-    return id >> 40 ? id : 0; /* always large: never mistaken for one given by hand */
-}
-
-int64_t qry_new_id(struct ch_env *env)
-{
-    for (;;) {
-        int64_t id = qry_id_of(ch_random(env));
-        if (id)
-            return id;
-    }
+    struct qry_server *server = request->server;
+    struct base_arena *arena = request->arena;
+    struct ch_name_entry *nodes = NULL;
+    size_t count = 0;
+    if (server->naming)
+        BASE_TRY(base_status_inner(
+            ch_name_list(server->naming, base_arena_printf(arena, TXN_RECOVERED_NAME, server->cell),
+                         request->deadline, arena, &nodes, &count)));
+    *recoveries = 0;
+    for (size_t i = 0; i < count; i++)
+        *recoveries += strtoull(base_bytes_cstr(arena, nodes[i].value), NULL, 10);
+    return BASE_STATUS_OK;
 }
 
 struct base_bytes qry_commit_id(struct ch_env *env, struct base_arena *arena)

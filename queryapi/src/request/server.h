@@ -5,6 +5,7 @@
 #include "catalog.h"
 #include "queryapi/check.h"
 #include "guesses.h"
+#include "ids.h"
 #include "chassis/quota.h"
 #include "chassis/service.h"
 #include "strata/queryapi/v1/indexes.strata.h"
@@ -52,6 +53,7 @@ struct qry_server {
     struct qry_transactions transactions;
     struct qry_catalog catalog;
     struct qry_guesses guesses;
+    struct qry_ids ids;
     struct ch_gate gate;      /* the sweeper, index builds */
     struct ch_naming *naming; /* NULL: none */
     struct ch_server *rpc;
@@ -217,10 +219,10 @@ struct base_status qry_mutate(const struct qry_request *request, qry_mutation **
 /* Commits rows under a fresh id. */
 struct base_status qry_write(struct qry_server *server, const char *database,
                              struct txn_commit commit, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* A fresh random id, never 0, of 52 bits. */
-int64_t qry_new_id(struct ch_env *env);
-/* The same from random bits; 0: try others. */
-int64_t qry_id_of(uint64_t random);
+/* A number that each recovery of this zone or of one of its shards raises. A recovery may have lost
+ * acknowledged commits. */
+struct base_status qry_recoveries_read(struct qry_request *request,
+                                       uint64_t *recoveries) CH_WAITS BASE_MUST_CHECK;
 /* A fresh idempotency id for a commit, in `arena`. */
 struct base_bytes qry_commit_id(struct ch_env *env, struct base_arena *arena);
 

@@ -80,14 +80,15 @@ struct slot {
     UT_hash_handle hh;
 };
 
-/* Random enough for an id (request.c), and the same for the same commit. */
+/* The id of an inserted entity has 52 random bits, and is the same for the same commit. If it is
+ * taken, the commit draws another. It is always large, so that nobody chooses it by hand later. */
 static int64_t derived_id(const uint8_t seed[QRY_SEED_LEN], size_t mutation, size_t draw)
 {
     uint64_t hash = base_hash(seed, QRY_SEED_LEN, mutation);
     do
         hash = base_hash(&hash, sizeof(hash), draw + 1);
-    while (!qry_id_of(hash));
-    return qry_id_of(hash);
+    while (hash >> 52 == 0);
+    return (int64_t)(hash >> 12);
 }
 
 void qry_change_draw(struct qry_change *change, const uint8_t seed[QRY_SEED_LEN],

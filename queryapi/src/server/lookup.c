@@ -143,7 +143,7 @@ struct base_status qry_allocate_ids(struct qry_request *request, void *message, 
     for (size_t i = 0; i < in->n_keys; i++) {
         qry_path_element *last = in->keys[i]->path[in->keys[i]->n_path - 1];
         last->id_type_case = ELEMENT(ID);
-        last->id = qry_new_id(request->server->env);
+        BASE_TRY(qry_id_allocate(request, &last->id));
     }
     out->keys = in->keys;
     out->n_keys = in->n_keys;

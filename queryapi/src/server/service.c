@@ -317,6 +317,8 @@ static void init(struct qry_server *server, const struct ch_service_start *start
     server->commit_bytes_max = ch_memory_share(start->env, 8, QRY_COMMITS_BYTES);
     ch_sem_init(&server->commit_bytes, server->commit_bytes_max);
     ch_sem_init(&server->large_reads, QRY_LARGE_READS);
+    server->ids.bits = QRY_ID_BITS;
+    server->ids.block = QRY_ID_BLOCK;
     server->entity_bytes = 4096;
     server->config = config;
     server->rpc = start->server;

@@ -146,15 +146,8 @@ static CH_WAITS struct base_status fence_confirm(void *self)
  * from one that a client has deleted, so the work cannot make up for that. */
 static CH_WAITS struct base_status recovery_check(struct qry_transfer *t)
 {
-    struct qry_server *server = t->request.server;
-    struct ch_name_entry *shards;
-    size_t count;
-    uint64_t sum = 0;
-    BASE_TRY(base_status_inner(
-        ch_name_list(server->naming, base_arena_printf(&t->arena, TXN_RECOVERED_NAME, server->cell),
-                     t->request.deadline, &t->arena, &shards, &count)));
-    for (size_t i = 0; i < count; i++)
-        sum += strtoull(base_bytes_cstr(&t->arena, shards[i].value), NULL, 10);
+    uint64_t sum;
+    BASE_TRY(qry_recoveries_read(&t->request, &sum));
     if (!t->checkpoint.has_fence && !t->fence.exists)
         t->checkpoint.recoveries = sum;
     return sum <= t->checkpoint.recoveries
