@@ -186,6 +186,19 @@ async function main() {
     return `${moved} moved, ${aborted} aborted and tried again`;
   });
 
+  await check('of two transactions that begin with a long query and would cause write skew, one commits', async () => {
+    const kind = `Doctor${seed}`, doctor = id => datastore.key([kind, id]);
+    await datastore.save(Array.from({ length: 301 }, (_, i) => ({ key: doctor(i + 1), data: { onCall: i < 2 } })));
+    const transactions = [datastore.transaction(), datastore.transaction()];
+    for (const [i, transaction] of transactions.entries()) {
+      const [doctors] = await transaction.runQuery(datastore.createQuery(kind));
+      assert.strictEqual(doctors.filter(one => one.onCall).length, 2);
+      transaction.save({ key: doctor(i + 1), data: { onCall: false } });
+    }
+    await transactions[0].commit();
+    await refuses(10, /contention/, () => transactions[1].commit());
+  });
+
   await check('insert, update, delete and read-only transactions say no as documented', async () => {
     const key = datastore.key(['Thing', `t${seed}`]);
     await refuses(5, /no entity|not found|NOT_FOUND/i, () => datastore.update({ key, data: { a: 1 } }));

@@ -341,9 +341,10 @@ static CH_WAITS struct base_status answer(const qry_aggregate_request *in,
     struct aggregating *a = BASE_NEW(request->arena, struct aggregating);
     a->request = request;
     a->explained = explained;
-    BASE_TRY(take_all(a, query));
-    BASE_TRY(make_query(a, in->partition_id, query->nested_query));
-    BASE_TRY(qry_read_open(request, in->read_options, &a->read));
+    a->asked = query;
+    BASE_TRY(take_all(a));
+    BASE_TRY(make_query(a, in->partition_id));
+    BASE_TRY(qry_read_open(request, in->read_options, BASE_BYTES_EMPTY, &a->read));
     struct aggregating initial = *a;
     struct base_status status;
     do {

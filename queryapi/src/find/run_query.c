@@ -8,6 +8,7 @@
 
 #include "chassis/background.h"
 #include "chassis/sim.h"
+#include "chassis/version.h"
 #include "entity/mask.h"
 #include "explain.h"
 #include "gql_request.h"
@@ -18,11 +19,12 @@
 #include "tally.h"
 
 #define RESULT(name) GOOGLE__DATASTORE__V1__ENTITY_RESULT__RESULT_TYPE__##name
+#define NEW_TRANSACTION GOOGLE__DATASTORE__V1__READ_OPTIONS__CONSISTENCY_TYPE_NEW_TRANSACTION
 
 enum {
-    SKIP_MAX = 50000 /* results a batch */,
-    BATCH_MS = 5000,    /* of searching; at most half of the time until the deadline */
-    RESULT_BYTES = 200, /* of a result beside its entity, with room to spare */
+    TRANSACTION_CURSOR_LEVEL = 8, /* Older servers refuse a cursor that names a transaction. */
+    BATCH_MS = 5000,              /* of searching; at most half of the time until the deadline */
+    RESULT_BYTES = 200,           /* of a result beside its entity, with room to spare */
     RANK_BYTES_MAX = QRY_BATCH_BYTES
 };
 
@@ -53,7 +55,8 @@ static CH_WAITS struct base_status skip_offset(struct running *r)
     struct qry_cursor last = { 0 };
     struct base_status status = BASE_STATUS_OK;
     bool found = true;
-    while (r->batch->skipped_results < r->query.offset && r->batch->skipped_results < SKIP_MAX) {
+    while (r->batch->skipped_results < r->query.offset &&
+           r->batch->skipped_results < QRY_BATCH_SKIPS) {
         struct base_bytes rank;
         status = qry_results_next(&r->results, &rank, &found);
         if (base_failed(status) || !found)
@@ -65,7 +68,7 @@ static CH_WAITS struct base_status skip_offset(struct running *r)
     if (!base_failed(status) && r->batch->skipped_results > 0)
         r->batch->skipped_cursor = qry_cursor_issue(r->request, &r->query, &last);
     base_arena_free(&arena);
-    r->cut = r->batch->skipped_results == SKIP_MAX && r->query.offset > SKIP_MAX;
+    r->cut = r->batch->skipped_results == QRY_BATCH_SKIPS && r->query.offset > QRY_BATCH_SKIPS;
     if (!base_failed(status) && r->results.paused) { /* Python's client goes on from this one */
         r->batch->skipped_cursor = place_of(r);
         r->cut = true;
@@ -158,7 +161,7 @@ static CH_WAITS struct base_status run_ordinary(struct running *r, struct qry_ex
         r->request->server->env, "queryapi results of a batch", 8, most_results(r)));
     bool limited = r->query.limit >= 0 && (size_t)r->query.limit <= most;
     size_t wanted =
-        (limited ? (size_t)r->query.limit : most) + MIN((size_t)r->query.offset, SKIP_MAX);
+        (limited ? (size_t)r->query.limit : most) + MIN((size_t)r->query.offset, QRY_BATCH_SKIPS);
     /* A page of the txlayer that is full never says that it is the last. With one more row, the
      * first page tells whether the limit cuts the results, without a further request. */
     size_t page = wanted + (limited && !qry_read_is_recorded(&r->read));
@@ -211,6 +214,28 @@ static CH_WAITS struct base_status run(struct running *r, const qry_query_proto 
     return BASE_STATUS_OK;
 }
 
+/* A client that asks for the next batch in a new transaction must not lose this one's reads. */
+static void name_transaction(struct running *r)
+{
+    struct qry_request *request = r->request;
+    if (!r->read.may_have_child || r->batch->more_results != MORE(NOT_FINISHED) ||
+        ch_cell_level(request->server->env) < TRANSACTION_CURSOR_LEVEL)
+        return;
+    qry_transaction_expect_child(&request->server->transactions, r->read.begun);
+    r->batch->end_cursor = ch_data_of(
+        qry_cursor_with_token(r->read.begun, ch_bytes_of(r->batch->end_cursor), request->arena));
+}
+
+struct base_bytes qry_parent_of(const qry_run_query_request *in)
+{
+    bool begins = in->read_options && in->read_options->consistency_type_case == NEW_TRANSACTION;
+    if (!begins ||
+        in->query_type_case != GOOGLE__DATASTORE__V1__RUN_QUERY_REQUEST__QUERY_TYPE_QUERY)
+        return BASE_BYTES_EMPTY;
+    struct base_bytes cursor = ch_bytes_of(in->query->start_cursor);
+    return qry_cursor_take_token(&cursor);
+}
+
 static CH_WAITS struct base_status answer(const qry_run_query_request *in,
                                           const qry_query_proto *query,
                                           struct qry_explained *explained, qry_run_query_reply *out)
@@ -222,7 +247,7 @@ static CH_WAITS struct base_status answer(const qry_run_query_request *in,
     BASE_TRY(
         qry_query_make(&request->scope, in->partition_id, query, NULL, request->arena, &r->query));
     BASE_TRY(check_mask(r));
-    BASE_TRY(qry_read_open(request, in->read_options, &r->read));
+    BASE_TRY(qry_read_open(request, in->read_options, qry_parent_of(in), &r->read));
     const struct qry_query unplanned = r->query;
     struct base_status status;
     do {
@@ -232,6 +257,8 @@ static CH_WAITS struct base_status answer(const qry_run_query_request *in,
         r->cut = false;
         status = run(r, query, explained);
     } while (!qry_explain_finish(explained, &r->read, &status));
+    if (!base_failed(status))
+        name_transaction(r);
     explained->results = r->batch->n_entity_results;
     out->transaction = ch_data_of(r->read.begun);
     out->batch = explained->plan_only ? NULL : r->batch;

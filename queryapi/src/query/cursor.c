@@ -116,7 +116,30 @@ struct base_bytes qry_cursor_encode(const struct qry_query *q, const struct qry_
     return base_bytes(out, (size_t)(at - out));
 }
 
+struct base_bytes qry_cursor_with_token(struct base_bytes token, struct base_bytes cursor,
+                                        struct base_arena *arena)
+{
+    struct base_buf out = { 0 };
+    BASE_ASSERT(token.len <= UINT8_MAX && cursor.len > 0);
+    base_buf_put_u8(&out, 'T');
+    base_buf_put_u8(&out, (uint8_t)token.len);
+    base_buf_put_bytes(&out, token);
+    base_buf_put_bytes(&out, cursor);
+    return base_buf_keep(arena, &out);
+}
+
 /* ---- reading cursors ---- */
+
+struct base_bytes qry_cursor_take_token(struct base_bytes *cursor)
+{
+    struct base_bytes rest = *cursor, token;
+    uint8_t mark, len;
+    if (!base_take_u8(&rest, &mark) || mark != 'T' || !base_take_u8(&rest, &len) ||
+        !base_take_bytes(&rest, len, &token) || rest.len == 0)
+        return BASE_BYTES_EMPTY;
+    *cursor = rest;
+    return token;
+}
 
 struct head {
     uint8_t format, side, distinct;

@@ -17,6 +17,12 @@
  *
  *   43 02, the query's shape (8; query.h), side (1), rank
  *
+ * From feature level 8, a transaction's token may stand in front (request/transactions.h):
+ *
+ *   54          'T'
+ *   length (1)  of the token
+ *   token, and then a cursor as above
+ *
  * A place need not have a result: a batch can end among deleted rows. */
 #ifndef QUERYAPI_CURSOR_H
 #define QUERYAPI_CURSOR_H
@@ -48,6 +54,11 @@ struct base_status qry_cursor_decode(const struct qry_query *query, struct base_
                                      struct qry_cursor *cursor) BASE_MUST_CHECK;
 /* Whether the query's start and end cursor, if it has any, were made with its orders. */
 bool qry_cursors_fit(const struct qry_query *query);
+/* The cursor with a token in front, in `arena`. */
+struct base_bytes qry_cursor_with_token(struct base_bytes token, struct base_bytes cursor,
+                                        struct base_arena *arena);
+/* Takes the token off a cursor's front. Empty: it has none, and is unchanged. */
+struct base_bytes qry_cursor_take_token(struct base_bytes *cursor);
 /* The earlier place first; of two at one rank, the one before it. Tails do not count. */
 int qry_cursor_compare(const struct qry_cursor *a, const struct qry_cursor *b);
 

@@ -259,6 +259,8 @@ static struct base_status check_rest(const qry_query_proto *in, struct qry_query
     q->limit = in->limit ? in->limit->value : -1;
     q->start_cursor = ch_bytes_of(in->start_cursor);
     q->end_cursor = ch_bytes_of(in->end_cursor);
+    qry_cursor_take_token(&q->start_cursor);
+    qry_cursor_take_token(&q->end_cursor);
     if (in->n_kind == 0)
         return BASE_STATUS_OK;
     q->kind = ch_bytes_of(in->kind[0]->name);

@@ -75,7 +75,7 @@ struct qry_query {
     struct base_bytes *projected; /* as asked for, without __key__ */
     size_t projected_count;
     int32_t offset, limit;                      /* limit -1: none */
-    struct base_bytes start_cursor, end_cursor; /* as sent, or empty */
+    struct base_bytes start_cursor, end_cursor; /* without a token; or empty */
     uint64_t shape; /* hash of the filters and orders, for cursors of format 2 (cursor.h) */
 };
 

@@ -14,10 +14,11 @@ struct base_status qry_is_pessimistic(struct qry_request *request, bool *pessimi
     return BASE_STATUS_OK;
 }
 
+/* A transaction has the locker of its parent, whose locks would otherwise block its commit. */
 struct txn_locker qry_locker_of(const uint8_t id[16], uint64_t since)
 {
     struct txn_locker locker = { .since = since };
-    memcpy(locker.id, id, sizeof(locker.id));
+    memcpy(locker.id, id, QRY_FAMILY_LEN);
     return locker;
 }
 

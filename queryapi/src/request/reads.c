@@ -40,23 +40,30 @@ static CH_WAITS struct base_status check_read_time(struct qry_request *request,
     return BASE_STATUS_OK;
 }
 
+static bool has_read_time(const qry_transaction_options *options)
+{
+    return options && options->mode_case == MODE(READ_ONLY) && options->read_only->read_time;
+}
+
 /* Begins a transaction with options (NULL: read-write). The token is in the request's arena. */
 static CH_WAITS struct base_status begin(struct qry_request *request,
                                          const qry_transaction_options *options,
-                                         struct base_bytes *token)
+                                         struct base_bytes parent, struct base_bytes *token)
 {
     struct qry_server *server = request->server;
-    bool read_only = options && options->mode_case == MODE(READ_ONLY);
-    uint64_t timestamp = 0;
-    if (read_only && options->read_only->read_time)
-        BASE_TRY(check_read_time(request, options->read_only->read_time, &timestamp));
-    else if (read_only)
-        BASE_TRY(txn_read_timestamp(server->txn, request->database, request->deadline, &timestamp));
-    struct base_bytes previous = options && options->mode_case == MODE(READ_WRITE)
-                                     ? ch_bytes_of(options->read_write->previous_transaction)
-                                     : BASE_BYTES_EMPTY;
-    return qry_transaction_begin(&server->transactions, request->database, read_only, timestamp,
-                                 previous, request->arena, token);
+    struct qry_beginning beginning = {
+        .read_only = options && options->mode_case == MODE(READ_ONLY),
+        .parent = has_read_time(options) ? BASE_BYTES_EMPTY : parent,
+    };
+    if (has_read_time(options))
+        BASE_TRY(check_read_time(request, options->read_only->read_time, &beginning.timestamp));
+    else if (beginning.read_only)
+        BASE_TRY(txn_read_timestamp(server->txn, request->database, request->deadline,
+                                    &beginning.timestamp));
+    if (options && options->mode_case == MODE(READ_WRITE))
+        beginning.previous = ch_bytes_of(options->read_write->previous_transaction);
+    return qry_transaction_begin(&server->transactions, request->database, beginning,
+                                 request->arena, token);
 }
 
 /* A client can forge the timestamp in a token. A read at a time to come would push the shard's
@@ -100,7 +107,7 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
 }
 
 struct base_status qry_read_open(struct qry_request *request, const qry_read_options *options,
-                                 struct qry_read *read)
+                                 struct base_bytes parent, struct qry_read *read)
 {
     *read = (struct qry_read){ 0 };
     switch (options ? options->consistency_type_case : OPTION(_NOT_SET)) {
@@ -112,7 +119,8 @@ struct base_status qry_read_open(struct qry_request *request, const qry_read_opt
     case OPTION(TRANSACTION):
         return open_transaction(request, ch_bytes_of(options->transaction), read);
     case OPTION(NEW_TRANSACTION):
-        BASE_TRY(begin(request, options->new_transaction, &read->begun));
+        BASE_TRY(begin(request, options->new_transaction, parent, &read->begun));
+        read->may_have_child = !has_read_time(options->new_transaction);
         return open_transaction(request, read->begun, read);
     case OPTION(READ_TIME):
         read->at_given_time = true;
@@ -299,7 +307,7 @@ struct base_status qry_begin_transaction(struct qry_request *request, void *mess
     Google__Datastore__V1__BeginTransactionResponse *out =
         DS_NEW(request->arena, BeginTransactionResponse, begin_transaction_response);
     struct base_bytes token;
-    BASE_TRY(begin(request, in->transaction_options, &token));
+    BASE_TRY(begin(request, in->transaction_options, BASE_BYTES_EMPTY, &token));
     out->transaction = ch_data_of(token);
     *reply = out;
     return BASE_STATUS_OK;

@@ -17,6 +17,7 @@ struct qry_read {
     int refreshes;
     struct base_bytes
         begun; /* the token of the transaction that the read options asked for, or empty */
+    bool may_have_child;    /* a further batch would need that one's snapshot and reads */
     struct txn_page mapped; /* the last page with mapped rows, in the request's arena */
     size_t rows_scanned;    /* of all pages */
     uint64_t ended_at; /* when an index's id last ended, as read along with the version; or 0 */
@@ -29,8 +30,10 @@ static inline bool qry_read_is_recorded(const struct qry_read *read)
     return read->in_transaction && !read->hold.read_only;
 }
 
-/* Checks the options (NULL: a strong read). After success, end with qry_read_finish. */
+/* Checks the options (NULL: a strong read). After success, end with qry_read_finish. A transaction
+ * that they begin has this `parent`, which may be empty (transactions.h). */
 struct base_status qry_read_open(struct qry_request *request, const qry_read_options *options,
+                                 struct base_bytes parent,
                                  struct qry_read *read) CH_WAITS BASE_MUST_CHECK;
 /* Takes the outcome of all the request's reads. True: the read is closed, and *status is final.
  * False: the transaction's timestamp has advanced, so the caller must forget what it has read, read

@@ -17,6 +17,7 @@ enum {
     QRY_LOAD_DEADLINE_S = 24 * 3600,   /* the same of the Indexes service, which waits for builds */
     QRY_BATCH_RESULTS = 300,           /* of whole entities in one reply */
     QRY_BATCH_KEYS = 4000,             /* of keys only, or of entities in a long walk */
+    QRY_BATCH_SKIPS = 50000,           /* results that one reply skips for an offset */
     QRY_BATCH_BYTES = 1 << 20,         /* of a batch, about: clients refuse messages over 4 MiB */
     QRY_COMMITS_BYTES = 128 << 20,     /* memory that large commits take at once; others wait */
     QRY_COMMIT_SMALL = 2 << 20,        /* a commit that needs less does not wait */
@@ -136,6 +137,9 @@ typedef Google__Datastore__V1__RunQueryRequest qry_run_query_request;
 typedef Google__Datastore__V1__RunQueryResponse qry_run_query_reply;
 typedef Google__Datastore__V1__RunAggregationQueryRequest qry_aggregate_request;
 typedef Google__Datastore__V1__RunAggregationQueryResponse qry_aggregate_reply;
+
+/* The transaction that a query's new one inherits from (transactions.h), or empty. */
+struct base_bytes qry_parent_of(const qry_run_query_request *in);
 
 qry_method_fn qry_lookup CH_WAITS;
 qry_method_fn qry_run_query CH_WAITS;

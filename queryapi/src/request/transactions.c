@@ -18,14 +18,23 @@
 #include "transactions.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uthash.h>
 
+#include "chassis/sim.h"
 #include "chassis/trace.h"
 
 enum { READ_WRITE = 1, READ_ONLY = 2 };
 enum { CHECKED = 58 }; /* bytes of a token before its check */
 
 enum phase { OPEN, EVICTED, EMPTY, OVER };
+
+/* A query of n batches makes a chain of n transactions. They share one list of reads, of which each
+ * sees a prefix, because copies would take memory and time in proportion to the square of n. */
+struct shared_reads {
+    size_t users;
+    struct qry_reads reads;
+};
 
 struct qry_transaction {
     uint8_t id[16];
@@ -34,12 +43,14 @@ struct qry_transaction {
     bool fixing, committing; /* a request does so now, and others wait */
     bool may_have_committed; /* a commit has written, or its outcome is unknown */
     bool aborted;            /* a read got no lock */
+    bool expects_child;      /* a cursor names it, and its client has not come back since */
     uint64_t timestamp, request_us, since;
     ch_time begun, used;
     size_t holds;
     struct qry_project_use *project;
-    struct qry_reads reads;
-    struct ch_cond changed; /* the timestamp is fixed, a commit has ended */
+    struct shared_reads *shared; /* NULL: it has recorded nothing */
+    struct qry_reads reads;      /* its prefix of those, without the arena */
+    struct ch_cond changed;      /* the timestamp is fixed, a commit has ended */
     UT_hash_handle hh;
 };
 
@@ -65,12 +76,22 @@ static void drop_reads(struct qry_transactions *all, struct qry_project_use *pro
     *reads = (struct qry_reads){ 0 };
 }
 
+static void drop_recorded(struct qry_transactions *all, struct qry_transaction *state)
+{
+    if (state->shared && --state->shared->users == 0) {
+        drop_reads(all, state->project, &state->shared->reads);
+        free(state->shared);
+    }
+    state->shared = NULL;
+    state->reads = (struct qry_reads){ 0 };
+}
+
 static void forget(struct qry_transactions *all, struct qry_transaction *state)
 {
     HASH_DEL(all->all, state);
     all->count--;
     state->project->count--;
-    drop_reads(all, state->project, &state->reads);
+    drop_recorded(all, state);
     free(state);
 }
 
@@ -116,6 +137,66 @@ static bool is_token(struct base_bytes token, const char *database)
            base_get_le64(token.data + CHECKED) == token_check(token.data, database);
 }
 
+static struct qry_transaction *state_of(struct qry_transactions *all, struct base_bytes token)
+{
+    struct qry_transaction *state;
+    HASH_FIND(hh, all->all, token.data + 26, sizeof(state->id), state);
+    return state;
+}
+
+/* Servers' clocks may differ, so this is a guess. */
+static bool seems_old(const struct qry_transactions *all, const uint8_t *token)
+{
+    int64_t age_us = ch_wall_us(all->env) - (int64_t)base_get_le64(token + 10);
+    return age_us > QRY_TRANSACTION_LIFE_S * 1000000LL;
+}
+
+/* ---- beginning ---- */
+
+/* Sets *parent if there are reads to inherit. A read-only transaction needs only the timestamp, which
+ * the token has. That can be forged, so it is never taken beyond the present. */
+static struct base_status find_parent(struct qry_transactions *all, const char *database,
+                                      struct qry_beginning *beginning,
+                                      struct qry_transaction **parent)
+{
+    struct base_bytes token = beginning->parent;
+    *parent = NULL;
+    if (!is_token(token, database) || (token.data[1] == READ_ONLY) != beginning->read_only)
+        return BASE_STATUS_OK;
+    struct qry_transaction *state = state_of(all, token);
+    bool is_own = base_get_le64(token.data + 2) == all->instance;
+    if (state ? state->phase >= EMPTY : is_own || seems_old(all, token.data))
+        return BASE_STATUS_OK;
+    if (!beginning->read_only && (!state || state->phase == EVICTED))
+        return base_status_make(BASE_ABORTED, "The transaction of the query's earlier batches was "
+                                              "idle for too long, or lost; begin it again.");
+    if (beginning->read_only)
+        beginning->timestamp = MIN(beginning->timestamp, base_get_le64(token.data + 18));
+    *parent = state;
+    return BASE_STATUS_OK;
+}
+
+static void inherit(struct qry_transactions *all, struct qry_transaction *state,
+                    struct qry_transaction *parent)
+{
+    memcpy(state->id, parent->id, QRY_FAMILY_LEN);
+    state->timestamp = parent->timestamp;
+    state->since = parent->since;
+    state->shared = parent->shared;
+    state->reads = parent->reads;
+    if (state->shared)
+        state->shared->users++;
+    parent->expects_child = false;
+    ch_sim_probe(all->env, "queryapi transaction inherited");
+}
+
+void qry_transaction_expect_child(struct qry_transactions *all, struct base_bytes token)
+{
+    struct qry_transaction *state = state_of(all, token);
+    BASE_ASSERT(state);
+    state->expects_child = true;
+}
+
 /* Forgets a transaction that ended with a commit that wrote nothing: the oldest one of the
  * project, or of all (NULL). */
 static void forget_ended(struct qry_transactions *all, const struct qry_project_use *project)
@@ -131,10 +212,11 @@ static void forget_ended(struct qry_transactions *all, const struct qry_project_
 }
 
 struct base_status qry_transaction_begin(struct qry_transactions *all, const char *database,
-                                         bool read_only, uint64_t timestamp,
-                                         struct base_bytes previous, struct base_arena *arena,
+                                         struct qry_beginning beginning, struct base_arena *arena,
                                          struct base_bytes *token)
 {
+    struct base_bytes previous = beginning.previous;
+    struct qry_transaction *parent;
     bool repeats = previous.len > 0;
     if (repeats && !is_token(previous, database))
         return BAD("Invalid previous transaction.");
@@ -151,13 +233,16 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
         return base_status_make(
             BASE_RESOURCE_EXHAUSTED,
             "%zu transactions of the project are open: commit or roll back some.", project->count);
+    BASE_TRY(find_parent(all, database, &beginning, &parent));
     struct qry_transaction *state = base_calloc(1, sizeof(*state));
     base_put_le64(state->id, ch_random(all->env));
     base_put_le64(state->id + 8, ch_random(all->env));
-    state->read_only = read_only;
-    state->timestamp = timestamp;
+    state->read_only = beginning.read_only;
+    state->timestamp = beginning.timestamp;
     state->since = repeats ? base_get_le64(previous.data + 50) : (uint64_t)ch_wall_us(all->env);
     state->begun = state->used = ch_now(all->env);
+    if (parent)
+        inherit(all, state, parent);
     HASH_ADD(hh, all->all, id, sizeof(state->id), state);
     all->count++;
     state->project = project;
@@ -165,6 +250,8 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
     *token = make_token(all, state, database, arena);
     return BASE_STATUS_OK;
 }
+
+/* ---- holding ---- */
 
 bool qry_transaction_elsewhere(const struct qry_transactions *all, struct base_bytes token,
                                struct qry_process *owner)
@@ -203,9 +290,7 @@ static struct base_status hold_elsewhere(struct qry_transactions *all, const uin
         hold->timestamp = base_get_le64(token + 18);
         return BASE_STATUS_OK;
     }
-    int64_t age_us = ch_wall_us(all->env) - (int64_t)base_get_le64(token + 10);
-    bool old = age_us > QRY_TRANSACTION_LIFE_S * 1000000LL;
-    return old ? BAD(QRY_OVER) : base_status_make(BASE_ABORTED, QRY_LOST);
+    return seems_old(all, token) ? BAD(QRY_OVER) : base_status_make(BASE_ABORTED, QRY_LOST);
 }
 
 struct base_status qry_transaction_hold(struct qry_transactions *all, const char *database,
@@ -217,8 +302,7 @@ struct base_status qry_transaction_hold(struct qry_transactions *all, const char
     hold->read_only = token.data[1] == READ_ONLY;
     memcpy(hold->id, token.data + 26, sizeof(hold->id));
     hold->since = base_get_le64(token.data + 50);
-    struct qry_transaction *state;
-    HASH_FIND(hh, all->all, hold->id, sizeof(hold->id), state);
+    struct qry_transaction *state = state_of(all, token);
     if (!state)
         return hold_elsewhere(all, token.data, hold);
     ch_time now = ch_now(all->env);
@@ -230,6 +314,7 @@ struct base_status qry_transaction_hold(struct qry_transactions *all, const char
                                 "The transaction was idle while others needed the memory of its "
                                 "server; begin it again.");
     state->used = now;
+    state->expects_child = false;
     state->holds++;
     hold->state = state;
     hold->timestamp = state->timestamp;
@@ -255,8 +340,15 @@ void qry_transactions_sweep(struct qry_transactions *all)
     ch_time now = ch_now(all->env);
     HASH_ITER(hh, all->all, state, next)
     {
-        if (state->holds == 0 && expired(state, now))
+        if (state->holds > 0 || !expired(state, now))
+            continue;
+        /* A child must be able to tell an idle parent from one that its client has ended. */
+        if (state->expects_child && now <= state->begun + QRY_TRANSACTION_LIFE_S * CH_S) {
+            advance(state, EVICTED);
+            drop_recorded(all, state);
+        } else {
             forget(all, state);
+        }
     }
 }
 
@@ -325,7 +417,7 @@ static bool make_room(struct qry_transactions *all, size_t bytes)
         if (!idle)
             return false;
         advance(idle, EVICTED);
-        drop_reads(all, idle->project, &idle->reads);
+        drop_recorded(all, idle);
     }
     return true;
 }
@@ -342,10 +434,9 @@ static struct base_status check_limits(const struct qry_hold *hold, size_t count
     return BASE_STATUS_OK;
 }
 
-static struct base_status may_record(struct qry_hold *hold, size_t bytes)
+/* Counts `bytes` more as the memory of the transaction's reads. */
+static struct base_status take_room(struct qry_hold *hold, size_t bytes)
 {
-    bytes += QRY_READ_OVERHEAD;
-    BASE_TRY(check_limits(hold, 1, bytes));
     if (!make_room(hold->all, bytes))
         return base_status_retry_in(
             base_status_make(BASE_RESOURCE_EXHAUSTED,
@@ -353,9 +444,17 @@ static struct base_status may_record(struct qry_hold *hold, size_t bytes)
                              "have read: try again when some have ended.",
                              hold->all->reads_bytes),
             QRY_READS_RETRY_MS);
-    hold->pending.bytes += bytes;
     hold->all->reads_bytes += bytes;
     hold->state->project->reads_bytes += bytes;
+    return BASE_STATUS_OK;
+}
+
+static struct base_status may_record(struct qry_hold *hold, size_t bytes)
+{
+    bytes += QRY_READ_OVERHEAD;
+    BASE_TRY(check_limits(hold, 1, bytes));
+    BASE_TRY(take_room(hold, bytes));
+    hold->pending.bytes += bytes;
     return BASE_STATUS_OK;
 }
 
@@ -393,6 +492,35 @@ struct base_status qry_transaction_read_range(struct qry_hold *hold, const struc
     return BASE_STATUS_OK;
 }
 
+static void add_all(struct qry_reads *reads, const struct qry_reads *more)
+{
+    for (size_t i = 0; i < more->key_count; i++)
+        add_key(reads, &more->keys[i]);
+    for (size_t i = 0; i < more->range_count; i++)
+        add_range(reads, &more->ranges[i]);
+    reads->bytes += more->bytes;
+}
+
+/* Makes the pending reads recorded ones. If a relative has appended to the shared list, the
+ * transaction first copies its own prefix. */
+static struct base_status append_pending(struct qry_hold *hold)
+{
+    struct qry_transaction *state = hold->state;
+    if (!state->shared || state->shared->reads.bytes != state->reads.bytes) {
+        BASE_TRY(take_room(hold, state->reads.bytes));
+        struct shared_reads *own = base_calloc(1, sizeof(*own));
+        own->users = 1;
+        add_all(&own->reads, &state->reads);
+        drop_recorded(hold->all, state);
+        state->shared = own;
+    }
+    add_all(&state->shared->reads, &hold->pending);
+    hold->pending.bytes = 0;
+    state->reads = state->shared->reads;
+    state->reads.arena = (struct base_arena){ 0 };
+    return BASE_STATUS_OK;
+}
+
 struct base_status qry_transaction_record(struct qry_hold *hold, uint64_t timestamp,
                                           ch_time deadline, bool *outdated)
 {
@@ -405,15 +533,8 @@ struct base_status qry_transaction_record(struct qry_hold *hold, uint64_t timest
     BASE_TRY(wait_for_timestamp(hold, deadline));
     BASE_TRY(check_limits(hold, 0, 0));
     *outdated = hold->timestamp != timestamp;
-    if (!*outdated) {
-        struct qry_reads *reads = &hold->state->reads;
-        for (size_t i = 0; i < pending->key_count; i++)
-            add_key(reads, &pending->keys[i]);
-        for (size_t i = 0; i < pending->range_count; i++)
-            add_range(reads, &pending->ranges[i]);
-        reads->bytes += pending->bytes;
-        pending->bytes = 0;
-    }
+    if (!*outdated)
+        BASE_TRY(append_pending(hold));
     qry_transaction_discard(hold);
     return BASE_STATUS_OK;
 }
@@ -468,7 +589,7 @@ void qry_transaction_commit_done(struct qry_hold *hold, bool wrote)
         return;
     advance(state, wrote ? OVER : EMPTY);
     state->may_have_committed = wrote;
-    drop_reads(hold->all, state->project, &state->reads);
+    drop_recorded(hold->all, state);
     commit_end(state);
 }
 

@@ -18,7 +18,13 @@
  * 5. When the reads of all transactions take too much memory, the one that has been idle for
  *    longest in the project that takes most loses its reads. It is ABORTED when it is used again.
  * 6. A token of another instance whose reads are lost is ABORTED, and the client begins anew. A
- *    commit first asks whether it has happened (outcome.h). */
+ *    commit first asks whether it has happened (outcome.h).
+ * 7. Node's client asks for a new transaction in each batch of its first query, and commits only
+ *    the last. So an unfinished batch names its transaction in its cursor (query/cursor.h), and a
+ *    transaction that begins there *inherits* that parent's timestamp, reads and locks. The parent
+ *    stays as it is, because nothing proves that both have the same client. If the parent has been
+ *    ended by its client, or is older than any transaction, there is nothing to inherit. If its
+ *    reads are lost, the new transaction is ABORTED. */
 #ifndef QUERYAPI_TRANSACTIONS_H
 #define QUERYAPI_TRANSACTIONS_H
 
@@ -44,6 +50,7 @@ enum {
     QRY_TRANSACTION_LIFE_S = 270,
     QRY_TRANSACTION_IDLE_S = 60,
     QRY_TOKEN_LEN = 66,
+    QRY_FAMILY_LEN = 8,   /* A transaction's id begins with so many bytes of its parent's. */
     QRY_TASKS_MAX = 1000, /* whose transactions others can pass on */
 };
 
@@ -87,13 +94,19 @@ struct qry_hold {
 void qry_transactions_init(struct qry_transactions *all, struct ch_env *env, uint32_t task);
 void qry_transactions_free(struct qry_transactions *all); /* no hold may be out */
 
-/* Begins a transaction; its token is in `arena`. timestamp 0: the first read fixes it. `previous`:
- * empty, or the token of the transaction that this one repeats, and whose age it has.
- * RESOURCE_EXHAUSTED: too many are open. */
+struct qry_beginning {
+    bool read_only;
+    uint64_t timestamp;         /* 0: the first read fixes it. */
+    struct base_bytes previous; /* Empty, or the token of the one that it repeats, with its age. */
+    struct base_bytes parent;   /* Empty, or the token in the cursor of its first read. */
+};
+/* Begins a transaction; its token is in `arena`. RESOURCE_EXHAUSTED: too many are open. ABORTED:
+ * the parent's reads are lost. */
 struct base_status qry_transaction_begin(struct qry_transactions *all, const char *database,
-                                         bool read_only, uint64_t timestamp,
-                                         struct base_bytes previous, struct base_arena *arena,
+                                         struct qry_beginning beginning, struct base_arena *arena,
                                          struct base_bytes *token) BASE_MUST_CHECK;
+/* Says that a cursor names this transaction of this server. */
+void qry_transaction_expect_child(struct qry_transactions *all, struct base_bytes token);
 /* The process that began a transaction. */
 struct qry_process {
     uint32_t task;

@@ -1,12 +1,15 @@
 /* lookup.c: Lookup, AllocateIds, ReserveIds. A lookup is one read of as many keys as fit a reply;
- * the others are deferred. Entities are sent as they are stored. */
+ * the others are deferred. Entities are sent as they are stored.
+ *
+ * A lookup that begins a transaction defers nothing. Node's client would ask for the deferred keys
+ * in another new transaction, and commit only that one. */
 
 #include "request/heat.h"
 #include "request/reads.h"
 #include "entity/mask.h"
 #include "entity/stored.h"
 
-enum { REPLY_BYTES = 3 << 20 };
+enum { REPLY_BYTES = 3 << 20, QRY_BEGINNING_LOOKUP_BYTES_MAX = 32 << 20 };
 
 static struct base_status check_keys(struct qry_request *request, qry_key **keys, size_t count,
                                      enum qry_completeness completeness, size_t limit)
@@ -42,8 +45,8 @@ static qry_result *missing_result(struct qry_request *request, qry_key *key, uin
  * again. */
 static CH_WAITS struct base_status sort_out(struct qry_request *request,
                                             const qry_lookup_request *in,
-                                            const struct txn_value *values, uint64_t read_at,
-                                            qry_lookup_reply *out)
+                                            const struct txn_value *values,
+                                            const struct qry_read *read, qry_lookup_reply *out)
 {
     size_t bytes = 0;
     out->found = BASE_NEW_ARRAY(request->arena, qry_result *, in->n_keys + 1);
@@ -60,11 +63,11 @@ static CH_WAITS struct base_status sort_out(struct qry_request *request,
         if (base_failed(status))
             return base_status_wrap(status, "entity %s", qry_key_show(request->arena, in->keys[i]));
         if (!stored.found) {
-            out->missing[out->n_missing++] = missing_result(request, in->keys[i], read_at);
+            out->missing[out->n_missing++] = missing_result(request, in->keys[i], read->timestamp);
             continue;
         }
         bytes += stored.entity.len + 64;
-        if (bytes > REPLY_BYTES && out->n_found > 0) {
+        if (bytes > REPLY_BYTES && out->n_found > 0 && read->begun.len == 0) {
             out->deferred[out->n_deferred++] = in->keys[i];
             continue;
         }
@@ -97,6 +100,37 @@ static void drop_repeated(struct qry_request *request, qry_lookup_request *in, s
     in->n_keys = kept;
 }
 
+/* Reads the values that qry_read_some has left unread. It has recorded and locked their keys. */
+static CH_WAITS struct base_status read_rest(struct qry_request *request,
+                                             const struct qry_read *read,
+                                             const struct txn_key *rows, size_t count,
+                                             struct txn_value *values)
+{
+    struct txn_key *unread = BASE_NEW_ARRAY(request->arena, struct txn_key, count + 1);
+    struct txn_value *more = BASE_NEW_ARRAY(request->arena, struct txn_value, count + 1);
+    for (;;) {
+        size_t left = 0, bytes = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (values[i].unread)
+                unread[left++] = rows[i];
+            else
+                bytes += values[i].value.len;
+        }
+        if (bytes > QRY_BEGINNING_LOOKUP_BYTES_MAX)
+            return BAD("A lookup that begins a transaction can return at most %d MiB. Begin the "
+                       "transaction first, as by run() in Node.",
+                       QRY_BEGINNING_LOOKUP_BYTES_MAX >> 20);
+        if (left == 0)
+            return BASE_STATUS_OK;
+        BASE_TRY(qry_memory_count(request, bytes + REPLY_BYTES));
+        BASE_TRY(txn_get_some(request->server->txn, request->database, read->timestamp, unread,
+                              left, REPLY_BYTES, request->deadline, request->arena, more, NULL));
+        for (size_t i = 0, k = 0; i < count; i++)
+            if (values[i].unread)
+                values[i] = more[k++];
+    }
+}
+
 static CH_WAITS struct base_status look_up(struct qry_request *request, struct qry_read *read,
                                            qry_lookup_request *in, qry_lookup_reply *out)
 {
@@ -109,9 +143,12 @@ static CH_WAITS struct base_status look_up(struct qry_request *request, struct q
         status = in->n_keys
                      ? qry_read_some(request, read, rows, in->n_keys, REPLY_BYTES, values)
                      : qry_read_version(request, read, &version); /* for the snapshot's time */
+        if (!base_failed(status) && read->begun.len > 0)
+            status = read_rest(request, read, rows, in->n_keys, values);
     } while (!qry_read_finish(request, read, &status));
+    qry_memory_release(request);
     if (!base_failed(status))
-        status = sort_out(request, in, values, read->timestamp, out);
+        status = sort_out(request, in, values, read, out);
     ch_usage_add(CH_READS, (int64_t)(out->n_found + out->n_missing));
     out->transaction = ch_data_of(read->begun);
     out->read_time = qry_time_of(request->arena, read->timestamp);
@@ -127,7 +164,7 @@ struct base_status qry_lookup(struct qry_request *request, void *message, void *
     for (size_t i = 0; i < in->n_keys; i++)
         BASE_TRY(check_is_stored(in->keys[i]));
     BASE_TRY(qry_mask_check(in->property_mask));
-    BASE_TRY(qry_read_open(request, in->read_options, &read));
+    BASE_TRY(qry_read_open(request, in->read_options, BASE_BYTES_EMPTY, &read));
     *reply = out;
     return look_up(request, &read, in, out);
 }

@@ -26,12 +26,14 @@ static bool begins_transaction(const struct qry_method *method, const void *mess
            (options && options->consistency_type_case == OPTION(NEW_TRANSACTION));
 }
 
-/* The transaction that a request is part of, or empty. */
+/* The transaction that a request is part of, or whose reads it inherits; or empty. */
 static struct base_bytes token_of(const struct qry_method *method, const void *message)
 {
     const qry_read_options *options = read_options_of(method, message);
     if (options && options->consistency_type_case == OPTION(TRANSACTION))
         return ch_bytes_of(options->transaction);
+    if (method->run == qry_run_query)
+        return qry_parent_of(message);
     if (method->run == qry_rollback)
         return ch_bytes_of(((const rollback_request *)message)->transaction);
     const qry_commit_request *commit = method->run == qry_commit ? message : NULL;
@@ -74,11 +76,11 @@ struct base_status qry_pass(struct qry_request *request, const struct qry_method
     struct qry_server *server = request->server;
     struct base_arena *arena = request->arena;
     struct qry_process owner;
+    struct base_bytes token = token_of(method, message);
     *passed = false;
-    if (server->leaving && !from_peer && begins_transaction(method, message))
+    if (server->leaving && !from_peer && token.len == 0 && begins_transaction(method, message))
         return pass_to(qry_staying_peer(server, arena), request, method, message, reply, passed);
-    if (!server->naming ||
-        !qry_transaction_elsewhere(&server->transactions, token_of(method, message), &owner))
+    if (!server->naming || !qry_transaction_elsewhere(&server->transactions, token, &owner))
         return BASE_STATUS_OK;
     if (owner.task != server->transactions.task) {
         if (from_peer)

@@ -244,7 +244,8 @@ static CH_WAITS struct base_status request_take(struct paging *p, const qry_run_
     if (options && (options->consistency_type_case == OPTION(TRANSACTION) ||
                     options->consistency_type_case == OPTION(NEW_TRANSACTION)))
         return BAD("A walk cannot be part of a transaction.");
-    BASE_TRY(qry_read_open(p->request, options, &read)); /* it holds nothing outside of one */
+    /* it holds nothing outside of one */
+    BASE_TRY(qry_read_open(p->request, options, BASE_BYTES_EMPTY, &read));
     size_t most = qry_page_rows(p->request->server, QRY_KIND_PAGE_ROWS);
     p->asked = (const Strata__Queryapi__V1__Walk *)asked;
     p->kind = ch_bytes_of(p->asked->kind);

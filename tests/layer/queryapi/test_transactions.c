@@ -138,7 +138,7 @@ BED_TEST(rollback_in_a_commit)
     struct base_arena arena = { 0 };
     struct base_bytes token;
     qry_transactions_init(&all, t->env, 0);
-    OK(qry_transaction_begin(&all, "db", false, 0, BASE_BYTES_EMPTY, &arena, &token));
+    OK(qry_transaction_begin(&all, "db", (struct qry_beginning){ 0 }, &arena, &token));
     OK(qry_transaction_hold(&all, "db", token, &commit));
     OK(qry_transaction_commit_begin(&commit, 1, CH_NEVER));
     OK(qry_transaction_hold(&all, "db", token, &rollback));
