@@ -319,30 +319,49 @@ static CH_WAITS struct base_status next_name(struct listing *l, qry_key **answer
     return BASE_STATUS_OK;
 }
 
+/* Skips as much of the offset as one batch may. Up to `most` answers are wanted after it. */
+static CH_WAITS struct base_status skip_offset(struct listing *l, size_t most, bool *ended)
+{
+    struct base_buf path = { 0 }, last = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    int32_t skips = MIN(l->query->offset, QRY_BATCH_SKIPS);
+    while (l->batch->skipped_results < skips) {
+        qry_key *answer;
+        l->wanted = most + (size_t)(skips - l->batch->skipped_results);
+        status = next_name(l, &answer, &path, ended);
+        if (base_failed(status) || *ended)
+            break;
+        base_buf_set(&last, base_buf_bytes(&path));
+        l->batch->skipped_results++;
+    }
+    struct qry_cursor place = { .side = QRY_AFTER, .rank = base_buf_bytes(&last) };
+    if (l->batch->skipped_results > 0)
+        l->batch->skipped_cursor = qry_cursor_issue(l->request, l->query, &place);
+    base_buf_free(&path);
+    base_buf_free(&last);
+    return status;
+}
+
 static CH_WAITS struct base_status list(struct listing *l)
 {
     const struct qry_query *q = l->query;
     size_t limit = q->limit < 0 ? SIZE_MAX : (size_t)q->limit;
     size_t most = limit < QRY_BATCH_KEYS ? limit : QRY_BATCH_KEYS;
     struct base_buf path = { 0 };
-    struct base_status status = BASE_STATUS_OK;
     qry_key *answer;
     bool ended = false;
+    struct base_status status = skip_offset(l, most, &ended);
+    bool has_skipped = l->batch->skipped_results == q->offset;
     l->batch->entity_results = BASE_NEW_ARRAY(l->request->arena, qry_result *, most + 1);
-    while (!base_failed(status) && l->batch->n_entity_results < most &&
+    while (!base_failed(status) && !ended && has_skipped && l->batch->n_entity_results < most &&
            l->bytes < QRY_BATCH_BYTES) {
-        l->wanted =
-            most - l->batch->n_entity_results + (size_t)(q->offset - l->batch->skipped_results);
+        l->wanted = most - l->batch->n_entity_results;
         status = next_name(l, &answer, &path, &ended);
-        if (base_failed(status) || ended)
-            break;
-        if (l->batch->skipped_results < q->offset)
-            l->batch->skipped_results++;
-        else
+        if (!base_failed(status) && !ended)
             status =
                 add_answer(l, answer, base_bytes_dup(l->request->arena, base_buf_bytes(&path)));
     }
-    l->full = l->batch->n_entity_results == limit;
+    l->full = !ended && has_skipped && l->batch->n_entity_results == limit;
     l->look_pages = qry_read_is_recorded(l->read) ? 0 : LOOK_PAGES;
     if (l->full && !base_failed(status)) /* a failure is left to the query for the next page */
         base_status_drop(next_name(l, &answer, &path, &ended));
@@ -393,6 +412,7 @@ struct base_status qry_run_kinds(struct qry_request *request, struct qry_read *r
     struct base_status status = list(&l);
     batch->end_cursor = batch->n_entity_results > 0
                             ? batch->entity_results[batch->n_entity_results - 1]->cursor
+                        : batch->skipped_results > 0  ? batch->skipped_cursor
                         : query->start_cursor.len > 0 ? ch_data_of(query->start_cursor)
                                                       : qry_cursor_issue(request, query, &begin);
     base_buf_free(&l.prefix);
