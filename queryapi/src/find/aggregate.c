@@ -1,20 +1,24 @@
 /* aggregate.c: RunAggregationQuery: counts, sums and averages. It walks index rows and reads no
  * entities, since the properties added up are among the query's orders (qry_needs). So an entity
- * counts only if it has them all. An aggregation has no cursor to go on from. So one that cannot
- * end in time fails shortly before the deadline, and the client hears why. */
+ * counts only if it has them all. Arrays take a further pass (sum.h). An aggregation has no cursor
+ * to go on from. So one that cannot end in time fails shortly before the deadline, and the client
+ * hears why. */
+#include <sys/param.h>
+
 #include "explain.h"
 #include "gql_request.h"
 #include "kinds.h"
-#include "results.h"
+#include "sum.h"
 #include "tally.h"
 
-#include "entity/rows.h"
+#include "chassis/sim.h"
 
 #define OPERATOR(name) GOOGLE__DATASTORE__V1__AGGREGATION_QUERY__AGGREGATION__OPERATOR_##name
 enum {
     AGGREGATIONS_MAX = 5,
     SPARE_DIVISOR = 10, /* of the time until the deadline */
-    ROWS_AN_ARENA = 1000
+    ROWS_AN_ARENA = 1000,
+    ELEMENTS_PAGE_MIN = 300, /* rows; the elements of even one array may lie far apart */
 };
 
 typedef Google__Datastore__V1__AggregationQuery aggregation_query;
@@ -23,177 +27,148 @@ typedef Google__Datastore__V1__AggregationResult aggregation_result;
 typedef Google__Datastore__V1__AggregationResult__AggregatePropertiesEntry aggregate_property;
 typedef Google__Datastore__V1__AggregationResultBatch aggregation_batch;
 
-struct total { /* of one aggregation */
-    const aggregation *one;
-    struct base_bytes property; /* empty: a count */
-    size_t order;               /* of the query's orders; order_count: `fixed` is its value */
-    struct base_bytes fixed;
-    __int128 whole; /* sum of the integers: cannot overflow */
-    double real;    /* of the doubles */
-    bool any_real;
-    int64_t numbers;
-};
 struct aggregating {
     struct qry_request *request;
     struct qry_read read;
     struct qry_query query;
-    struct qry_results results;
-    struct total totals[AGGREGATIONS_MAX];
-    size_t count;
-    bool adds; /* some aggregation is no count */
+    const aggregation_query *asked;
+    struct qry_sum sums[AGGREGATIONS_MAX]; /* one for each property that is added up */
+    size_t sum_count;
+    const struct qry_sum *sum_of[AGGREGATIONS_MAX]; /* of each aggregation; NULL for a count */
+    bool counts;                                    /* some aggregation is a count */
     int64_t found;
+    struct base_arena notes; /* of the sums */
     struct qry_explained *explained;
+};
+/* One walk through the results of a query. */
+struct pass {
+    struct aggregating *a;
+    struct qry_query *query;
+    struct qry_results results;
+    struct qry_sum *sums;
+    size_t sum_count;
+    bool counts;          /* The number of results is wanted too. */
+    int64_t offset, most; /* It skips `offset` results, and takes up to `most` after them. */
+    int64_t found;
 };
 
 /* ---- checking ---- */
 
-static struct base_status take_property(const Google__Datastore__V1__PropertyReference *property,
-                                        const char *what, struct total *total)
+static struct base_status take_property(struct aggregating *a,
+                                        const Google__Datastore__V1__PropertyReference *property,
+                                        const char *what, const struct qry_sum **taken)
 {
     if (!property || property->name.len == 0)
         return BAD("%s needs a property", what);
-    total->property = ch_bytes_of(property->name);
-    if (qry_is_key(total->property))
+    struct base_bytes name = ch_bytes_of(property->name);
+    if (qry_is_key(name))
         return BAD("Aggregations are not supported for the property: __key__");
+    size_t i = 0;
+    while (i < a->sum_count && !base_bytes_eq(a->sums[i].property, name))
+        i++;
+    if (i == a->sum_count)
+        a->sums[a->sum_count++].property = name;
+    *taken = &a->sums[i];
     return BASE_STATUS_OK;
 }
 
-static struct base_status take_one(const aggregation *one, struct total *total)
+static struct base_status take_one(struct aggregating *a, size_t i)
 {
-    total->one = one;
+    const aggregation *one = a->asked->aggregations[i];
     switch (one->operator_case) {
     case OPERATOR(COUNT):
         if (one->count->up_to && one->count->up_to->value <= 0)
             return BAD("up_to must be greater than zero");
+        a->counts = true;
         return BASE_STATUS_OK;
     case OPERATOR(SUM):
-        return take_property(one->sum->property, "sum", total);
+        return take_property(a, one->sum->property, "sum", &a->sum_of[i]);
     case OPERATOR(AVG):
-        return take_property(one->avg->property, "avg", total);
+        return take_property(a, one->avg->property, "avg", &a->sum_of[i]);
     default:
         return BAD("An aggregation has no operator.");
     }
 }
 
-static struct base_status take_all(struct aggregating *a, const aggregation_query *query)
+static struct base_status take_all(struct aggregating *a)
 {
-    if (query->n_aggregations == 0)
+    size_t count = a->asked->n_aggregations;
+    if (count == 0)
         return BAD("An aggregation query needs at least one aggregation.");
-    if (query->n_aggregations > AGGREGATIONS_MAX)
+    if (count > AGGREGATIONS_MAX)
         return BAD("The maximum number of aggregations allowed in an aggregation "
                    "query is %d. Received: %zu",
-                   AGGREGATIONS_MAX, query->n_aggregations);
-    for (; a->count < query->n_aggregations; a->count++)
-        BASE_TRY(take_one(query->aggregations[a->count], &a->totals[a->count]));
+                   AGGREGATIONS_MAX, count);
+    for (size_t i = 0; i < count; i++)
+        BASE_TRY(take_one(a, i));
     return BASE_STATUS_OK;
 }
 
-static struct base_status make_query(struct aggregating *a, const qry_partition *partition,
-                                     const qry_query_proto *nested)
+/* Whether the query may leave out entities that match, whatever its limit is. */
+static bool skips_matches(const struct qry_query *q)
+{
+    return q->offset > 0 || q->distinct || q->start_cursor.len > 0 || q->end_cursor.len > 0;
+}
+
+static struct base_status make_query(struct aggregating *a, const qry_partition *partition)
 {
     struct base_bytes properties[AGGREGATIONS_MAX];
-    struct qry_needs needs = { properties, 0 };
-    for (size_t i = 0; i < a->count; i++)
-        if (a->totals[i].property.len > 0)
-            properties[needs.count++] = a->totals[i].property;
-    a->adds = needs.count > 0;
-    BASE_TRY(qry_query_make(&a->request->scope, partition, nested, &needs, a->request->arena,
-                            &a->query));
+    struct qry_needs needs = { properties, a->sum_count };
+    for (size_t i = 0; i < a->sum_count; i++)
+        properties[i] = a->sums[i].property;
+    BASE_TRY(qry_query_make(&a->request->scope, partition, a->asked->nested_query, &needs,
+                            a->request->arena, &a->query));
     if (qry_is_about_kinds(a->query.kind)) /* no index has them */
         return BAD("Aggregations are not supported for the kind: %.*s", BASE_FMT(a->query.kind));
+    bool has_window = a->query.limit >= 0 || skips_matches(&a->query);
+    for (size_t i = 0; i < a->sum_count; i++)
+        a->sums[i].notes_arena = has_window ? &a->notes : NULL;
     return BASE_STATUS_OK;
-}
-
-/* Finds where in a rank each property is. One that is not there is the same in all results. */
-static void find_orders(struct aggregating *a)
-{
-    const struct qry_query *q = &a->query;
-    for (size_t i = 0; i < a->count; i++) {
-        struct total *total = &a->totals[i];
-        while (total->order < q->order_count &&
-               !base_bytes_eq(q->orders[total->order].property, total->property))
-            total->order++;
-        if (total->property.len > 0 && total->order == q->order_count)
-            BASE_ASSERT(
-                qry_fixed_value(&q->conjunctions[0], total->property, false, &total->fixed));
-    }
 }
 
 /* ---- adding up ---- */
 
-/* Adds the value that `encoded` begins with, if it is a number. False: it is malformed. */
-static bool add_value(struct total *total, struct base_bytes encoded, bool descending)
-{
-    struct qry_number number;
-    if (!qry_peek_number(encoded, descending, &number))
-        return false;
-    if (number.type == QRY_INTEGER) {
-        total->whole += number.integer;
-    } else if (number.type == QRY_DOUBLE) {
-        total->real += number.real;
-        total->any_real = true;
-    }
-    total->numbers += number.type != QRY_NO_NUMBER;
-    return true;
-}
-
-/* Adds the value in the suffix of an index row. */
-static bool add_suffix(struct total *total, const struct qry_plan *plan, struct base_bytes suffix)
-{
-    const struct qry_component *components = plan->components;
-    if (total->order == plan->query->order_count)
-        return add_value(total, total->fixed, false);
-    if (components[total->order].fixed)
-        return add_value(total, components[total->order].value, false);
-    for (size_t i = 0; i < total->order; i++)
-        if (!components[i].fixed && !qry_skip_value(&suffix, components[i].stored_descending))
-            return false;
-    return add_value(total, suffix, components[total->order].stored_descending);
-}
-
 /* Takes the results that follow the last one straight from its page, without making their ranks. */
-static struct base_status add_plain_rows(struct aggregating *a, int64_t most)
+static struct base_status add_plain_rows(struct pass *p)
 {
-    if (a->query.conjunction_count != 1 || a->query.distinct || a->query.trailing_count > 0 ||
-        a->results.pending.count > 0) /* then the walk may stand beyond the last result */
+    if (p->query->conjunction_count != 1 || p->query->distinct || p->query->trailing_count > 0 ||
+        p->results.pending.count > 0) /* then the walk may stand beyond the last result */
         return BASE_STATUS_OK;
-    struct qry_walk *walk = &a->results.parts->walk;
+    struct qry_walk *walk = &p->results.parts->walk;
     const struct txn_row *rows;
-    size_t count = qry_walk_take_plain(walk, (size_t)(most - a->found), &rows);
-    size_t prefix = walk->plan->scans->prefix.len;
-    a->found += (int64_t)count;
-    for (struct total *total = a->totals; total < a->totals + a->count; total++)
-        for (size_t i = 0; total->property.len > 0 && i < count; i++)
-            if (!add_suffix(total, walk->plan,
-                            base_bytes(rows[i].key.data + prefix, rows[i].key.len - prefix)))
-                return QRY_DAMAGED;
+    size_t count = qry_walk_take_plain(walk, (size_t)(p->most - p->found), &rows);
+    p->found += (int64_t)count;
+    for (size_t i = 0; i < p->sum_count; i++)
+        if (!qry_sum_add_plain_rows(&p->sums[i], walk->plan, rows, count))
+            return QRY_DAMAGED;
     return BASE_STATUS_OK;
 }
 
-static struct base_status add_result(struct aggregating *a, struct base_bytes rank,
+static struct base_status add_result(struct pass *p, struct base_bytes rank,
                                      struct base_arena *arena)
 {
     struct base_bytes path, *values;
-    if (!qry_rank_take(&a->query, rank, arena, &values, &path))
+    if (!qry_rank_take(p->query, rank, arena, &values, &path))
         return QRY_DAMAGED;
-    for (size_t i = 0; i < a->count; i++) {
-        struct total *total = &a->totals[i];
-        if (total->property.len == 0)
-            continue;
-        if (total->order == a->query.order_count)
-            add_value(total, total->fixed, false);
-        else if (!qry_results_have_several(&a->results, total->order)) /* an array is no number */
-            add_value(total, values[total->order], false);
-    }
+    for (size_t i = 0; i < p->sum_count; i++)
+        qry_sum_add_result(&p->sums[i], &p->results, values, path, arena);
     return BASE_STATUS_OK;
+}
+
+static bool needs_more(const struct pass *p)
+{
+    bool needs = p->counts;
+    for (size_t i = 0; !needs && i < p->sum_count; i++)
+        needs = !qry_sum_needs_no_more(&p->sums[i]);
+    return needs && p->found < p->most;
 }
 
 /* The greatest count that the client asks for. */
 static int64_t most_wanted(const struct aggregating *a)
 {
     int64_t most = 0;
-    for (size_t i = 0; i < a->count; i++) {
-        const aggregation *one = a->totals[i].one;
+    for (size_t i = 0; i < a->asked->n_aggregations; i++) {
+        const aggregation *one = a->asked->aggregations[i];
         if (one->operator_case != OPERATOR(COUNT) || !one->count->up_to)
             return INT64_MAX;
         most = one->count->up_to->value > most ? one->count->up_to->value : most;
@@ -201,51 +176,88 @@ static int64_t most_wanted(const struct aggregating *a)
     return most;
 }
 
-static struct base_status out_of_time(const struct aggregating *a)
+static struct base_status out_of_time(const struct pass *p)
 {
     return base_status_make(BASE_DEADLINE_EXCEEDED,
                             "the count had come to %lld when its time was nearly up: set "
                             "up_to, or count smaller ranges",
-                            (long long)a->found);
+                            (long long)p->found);
 }
 
-static CH_WAITS struct base_status count_rows(struct aggregating *a, struct qry_walk *rows,
-                                              int64_t most)
+static CH_WAITS struct base_status count_rows(struct pass *p, struct qry_walk *rows)
 {
-    size_t offset = (size_t)a->query.offset;
-    BASE_TRY(qry_walk_count(rows, (size_t)most + offset));
-    a->found = rows->rows > offset ? (int64_t)(rows->rows - offset) : 0;
-    return rows->paused ? out_of_time(a) : BASE_STATUS_OK;
+    size_t offset = (size_t)p->offset;
+    BASE_TRY(qry_walk_count(rows, (size_t)p->most + offset));
+    p->found = rows->rows > offset ? (int64_t)(rows->rows - offset) : 0;
+    return rows->paused ? out_of_time(p) : BASE_STATUS_OK;
 }
 
-/* Takes up to `most` results after the offset. */
-static CH_WAITS struct base_status walk(struct aggregating *a, int64_t most)
+static CH_WAITS struct base_status walk(struct pass *p)
 {
     struct base_arena arena = { 0 };
     struct base_status status = BASE_STATUS_OK;
     int64_t passed = 0;
-    struct qry_walk *rows = qry_results_countable(&a->results);
-    if (rows && !a->adds && most > 0)
-        return count_rows(a, rows, most);
-    while (!base_failed(status) && a->found < most) {
+    struct qry_walk *rows = qry_results_countable(&p->results);
+    if (rows && p->sum_count == 0 && p->most > 0)
+        return count_rows(p, rows);
+    for (size_t i = 0; i < p->sum_count; i++)
+        qry_sum_begin(&p->sums[i], p->query);
+    while (!base_failed(status) && needs_more(p)) {
         struct base_bytes rank;
         bool found;
-        status = qry_results_next(&a->results, &rank, &found);
-        if (!base_failed(status) && a->results.paused)
-            status = out_of_time(a);
+        status = qry_results_next(&p->results, &rank, &found);
+        if (!base_failed(status) && p->results.paused)
+            status = out_of_time(p);
         if (base_failed(status) || !found)
             break;
-        if (passed++ < a->query.offset)
+        if (passed++ < p->offset)
             continue;
-        a->found++;
-        if (a->adds)
-            status = add_result(a, rank, &arena);
+        p->found++;
+        if (p->sum_count > 0)
+            status = add_result(p, rank, &arena);
         if (!base_failed(status))
-            status = add_plain_rows(a, most);
-        if (passed % ROWS_AN_ARENA == 0)
+            status = add_plain_rows(p);
+        if (!base_failed(status) && passed % ROWS_AN_ARENA == 0) {
             base_arena_reset(&arena);
+            status = qry_memory_count(p->a->request, p->a->notes.bytes);
+        }
     }
     base_arena_free(&arena);
+    return status;
+}
+
+/* The pass is likely to take `wanted` results, and fails at `until`. */
+static CH_WAITS struct base_status run_pass(struct pass *p, int64_t wanted, ch_time until)
+{
+    struct aggregating *a = p->a;
+    struct qry_explained *explained = a->explained;
+    size_t rows = (size_t)wanted + (size_t)a->query.offset;
+    struct base_status status =
+        qry_results_open(&p->results, a->request, &a->read, &explained->missing, p->query,
+                         explained->plan_only ? QRY_USE_PLAN : QRY_USE_RANKS,
+                         wanted > 100000 ? 0 : rows + 1, rows, until);
+    if (!base_failed(status) && !explained->plan_only)
+        status = walk(p);
+    qry_explain_close(explained, &p->results);
+    return status;
+}
+
+static CH_WAITS struct base_status add_elements(struct aggregating *a, struct qry_sum *sum,
+                                                ch_time until)
+{
+    struct qry_explained *explained = a->explained;
+    struct base_arena *arena = a->request->arena;
+    size_t rows_read = explained->rows_read, entities_read = explained->entities_read;
+    bool is_cut = skips_matches(&a->query) || a->found == a->query.limit;
+    /* The plans point to the query, and outlive this call in `explained`. */
+    struct qry_query *query = base_arena_memdup(arena, &a->query, sizeof(a->query));
+    struct pass second = { .a = a, .query = query, .sums = sum, .sum_count = 1, .most = INT64_MAX };
+    BASE_TRY(qry_sum_second_pass(sum, is_cut, query, arena));
+    ch_sim_probe(a->request->server->env, "queryapi sum took the elements of arrays");
+    int64_t wanted = is_cut ? MAX(a->found, ELEMENTS_PAGE_MIN) : INT64_MAX;
+    struct base_status status = run_pass(&second, wanted, until);
+    explained->rows_read += rows_read;
+    explained->entities_read += entities_read;
     return status;
 }
 
@@ -253,19 +265,25 @@ static CH_WAITS struct base_status run(struct aggregating *a)
 {
     struct qry_request *request = a->request;
     int64_t most = most_wanted(a);
-    int64_t rows = a->query.limit >= 0 && a->query.limit < most ? a->query.limit : most;
-    size_t page = rows > 100000 ? 0 : (size_t)rows + (size_t)a->query.offset + 1;
     ch_time left = request->deadline - ch_now(request->server->env);
-    struct base_status status = qry_results_open(
-        &a->results, request, &a->read, &a->explained->missing, &a->query,
-        a->explained->plan_only ? QRY_USE_PLAN : QRY_USE_RANKS, page,
-        (size_t)rows + (size_t)a->query.offset, request->deadline - left / SPARE_DIVISOR);
-    if (!base_failed(status))
-        find_orders(a);
-    if (!base_failed(status) && !a->explained->plan_only)
-        status = walk(a, rows);
+    ch_time until = request->deadline - left / SPARE_DIVISOR;
+    struct pass first = {
+        .a = a,
+        .query = &a->query,
+        .sums = a->sums,
+        .sum_count = a->sum_count,
+        .counts = a->counts,
+        .offset = a->query.offset,
+        .most = a->query.limit >= 0 && a->query.limit < most ? a->query.limit : most,
+    };
+    struct base_status status = run_pass(&first, first.most, until);
+    a->found = first.found;
+    for (size_t i = 0; !base_failed(status) && i < a->sum_count; i++)
+        if (a->sums[i].has_arrays)
+            status = add_elements(a, &a->sums[i], until);
+    base_arena_free(&a->notes);
+    qry_memory_release(request);
     a->explained->results = 1;
-    qry_explain_close(a->explained, &a->results);
     if (!base_failed(status) && a->read.timestamp == 0)
         status = txn_read_timestamp(request->server->txn, request->database, request->deadline,
                                     &a->read.timestamp);
@@ -275,15 +293,19 @@ static CH_WAITS struct base_status run(struct aggregating *a)
 /* ---- the reply ---- */
 
 /* A sum of integers is an integer if it fits; the average of nothing is null. */
-static qry_value *value_of(const struct aggregating *a, const struct total *total)
+static qry_value *value_of(const struct aggregating *a, size_t i)
 {
+    const aggregation *one = a->asked->aggregations[i];
     qry_value *value = DS_NEW(a->request->arena, Value, value);
-    double sum = (double)total->whole + total->real;
-    if (total->one->operator_case == OPERATOR(COUNT)) {
-        int64_t most = total->one->count->up_to ? total->one->count->up_to->value : INT64_MAX;
+    if (one->operator_case == OPERATOR(COUNT)) {
+        int64_t most = one->count->up_to ? one->count->up_to->value : INT64_MAX;
         value->value_type_case = VALUE(INTEGER_VALUE);
         value->integer_value = a->found < most ? a->found : most;
-    } else if (total->one->operator_case == OPERATOR(AVG)) {
+        return value;
+    }
+    const struct qry_total *total = &a->sum_of[i]->total;
+    double sum = (double)total->whole + total->real;
+    if (one->operator_case == OPERATOR(AVG)) {
         value->value_type_case = total->numbers ? VALUE(DOUBLE_VALUE) : VALUE(NULL_VALUE);
         if (total->numbers)
             value->double_value = sum / (double)total->numbers;
@@ -297,16 +319,17 @@ static qry_value *value_of(const struct aggregating *a, const struct total *tota
     return value;
 }
 
-static struct base_status add_one(const struct aggregating *a, const struct total *total,
+static struct base_status add_one(const struct aggregating *a, size_t index,
                                   aggregation_result *result, size_t *unnamed)
 {
+    const aggregation *one = a->asked->aggregations[index];
     struct base_arena *arena = a->request->arena;
     aggregate_property *entry = DS_NEW(arena, AggregationResult__AggregatePropertiesEntry,
                                        aggregation_result__aggregate_properties_entry);
-    entry->key = total->one->alias.len > 0
-                     ? total->one->alias
+    entry->key = one->alias.len > 0
+                     ? one->alias
                      : ch_data_str(base_arena_printf(arena, "property_%zu", ++*unnamed));
-    entry->value = value_of(a, total);
+    entry->value = value_of(a, index);
     for (size_t i = 0; i < result->n_aggregate_properties; i++)
         if (base_bytes_eq(ch_bytes_of(result->aggregate_properties[i]->key),
                           ch_bytes_of(entry->key)))
@@ -323,8 +346,8 @@ static struct base_status make_batch(const struct aggregating *a, aggregation_ba
     aggregation_result *result = DS_NEW(arena, AggregationResult, aggregation_result);
     size_t unnamed = 0;
     result->aggregate_properties = BASE_NEW_ARRAY(arena, aggregate_property *, AGGREGATIONS_MAX);
-    for (size_t i = 0; i < a->count; i++)
-        BASE_TRY(add_one(a, &a->totals[i], result, &unnamed));
+    for (size_t i = 0; i < a->asked->n_aggregations; i++)
+        BASE_TRY(add_one(a, i, result, &unnamed));
     batch->aggregation_results = BASE_NEW(arena, aggregation_result *);
     batch->aggregation_results[batch->n_aggregation_results++] = result;
     batch->more_results = MORE(NO_MORE_RESULTS);

@@ -542,11 +542,6 @@ struct qry_cursor qry_results_after(const struct qry_results *r, struct base_are
                                 r->ahead.tails.at < r->ahead.tails.count };
 }
 
-bool qry_results_have_several(const struct qry_results *r, size_t order)
-{
-    return qry_row_has_several(r->taken.plan, r->taken.row_value, order);
-}
-
 struct qry_cursor qry_results_place(const struct qry_results *r)
 {
     if (r->ahead.paused)

@@ -70,9 +70,6 @@ struct base_status qry_results_next(struct qry_results *results, struct base_byt
 struct qry_walk *qry_results_countable(struct qry_results *results);
 /* The place right after the last result, in `arena`. */
 struct qry_cursor qry_results_after(const struct qry_results *results, struct base_arena *arena);
-/* Whether the last result's entity has several values for one of the query's orders. The query has
- * no trailing orders. */
-bool qry_results_have_several(const struct qry_results *results, size_t order);
 /* Where a search that has paused goes on, in the request's arena. */
 struct qry_cursor qry_results_place(const struct qry_results *results);
 /* True when it is known that there is no further result. */

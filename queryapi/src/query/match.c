@@ -40,6 +40,17 @@ static bool first_value(const struct matching *m, const struct qry_conjunction *
     return false;
 }
 
+/* Whether the conjunction allows the order's property this one of the entity's values. */
+static bool allows(const struct qry_conjunction *c, const struct qry_order *order,
+                   struct base_bytes value)
+{
+    const struct qry_range *range = qry_range_of(c, order->property);
+    struct base_bytes fixed;
+    if (qry_fixed_value(c, order->property, order->descending, &fixed))
+        return base_bytes_eq(fixed, value);
+    return !range || qry_range_has(range, value);
+}
+
 /* Whether the conjunction gives the entity an earlier position. */
 static bool is_earlier(const struct matching *m, const struct qry_conjunction *c)
 {
@@ -48,9 +59,8 @@ static bool is_earlier(const struct matching *m, const struct qry_conjunction *c
         return false;
     for (size_t i = 0; i < m->q->order_count; i++) {
         const struct qry_order *by = &m->q->orders[i];
-        const struct qry_range *range = qry_range_of(c, by->property);
         struct base_bytes value = m->at[i];
-        if (by->output && range && !qry_range_has(range, value))
+        if (by->output && !allows(c, by, value))
             return false;
         if (!by->output && !first_value(m, c, by, &value))
             return false;

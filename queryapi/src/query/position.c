@@ -207,11 +207,24 @@ static bool neighbours_of(const struct qry_plan *plan, struct base_bytes row_val
     return behind <= all && qry_row_neighbours(row_value, all - behind, out);
 }
 
-bool qry_row_has_several(const struct qry_plan *plan, struct base_bytes row_value, size_t order)
+bool qry_row_may_have_several(const struct qry_plan *plan, struct base_bytes row_value,
+                              size_t order)
 {
     struct qry_neighbours neighbours;
+    /* In a join, the property of an equality may be in the rows of another scan. */
+    if (plan->components[order].fixed)
+        return row_value.len > 0 || plan->scan_count > 1;
     return neighbours_of(plan, row_value, order, &neighbours) &&
            (neighbours.has_previous || neighbours.has_next);
+}
+
+bool qry_row_has_later(const struct qry_plan *plan, struct base_bytes row_value, size_t order)
+{
+    struct qry_neighbours neighbours;
+    BASE_ASSERT(!plan->components[order].fixed);
+    if (!neighbours_of(plan, row_value, order, &neighbours))
+        return false;
+    return plan->query->orders[order].descending ? neighbours.has_previous : neighbours.has_next;
 }
 
 /* Whether the conjunction may allow the order's property a value before `bound` in the order's

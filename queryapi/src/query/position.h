@@ -32,7 +32,11 @@ bool qry_row_check(const struct qry_plan *plan, struct base_bytes suffix, bool *
  * for other equalities may put the entity earlier. */
 enum qry_first { QRY_NOT_FIRST, QRY_FIRST, QRY_MAYBE_FIRST };
 enum qry_first qry_row_is_first(const struct qry_plan *plan, struct base_bytes row_value);
-/* Whether the row's entity has several values for one of the query's orders. */
-bool qry_row_has_several(const struct qry_plan *plan, struct base_bytes row_value, size_t order);
+/* Whether the row's entity has several values for one of the query's orders. For an order that is
+ * fixed in this plan, only a no is certain. */
+bool qry_row_may_have_several(const struct qry_plan *plan, struct base_bytes row_value,
+                              size_t order);
+/* Whether it has a value behind the row's own, in the direction of an order that is not fixed. */
+bool qry_row_has_later(const struct qry_plan *plan, struct base_bytes row_value, size_t order);
 
 #endif

@@ -200,7 +200,7 @@ BED_TEST(batches_of_a_long_walk)
     cr_assert_eq(t->store.bulk_rows, TASKS - QRY_BATCH_RESULTS);
 }
 
-/* A sum takes most rows straight from their pages. It must still leave out arrays, count them once,
+/* A sum takes most rows straight from their pages. It must still add up arrays, count them once,
  * and keep to its offset and limit in both directions. */
 BED_TEST(sums_among_arrays)
 {
@@ -219,7 +219,7 @@ BED_TEST(sums_among_arrays)
         int offset = round * 3, limit = 1 + round * 37 % ENTITIES, count = 0, sum = 0;
         for (; count < limit && offset + count < ENTITIES; count++) {
             int i = round % 2 ? ENTITIES - offset - count : 1 + offset + count;
-            sum += i % ARRAY_EVERY ? 2 * i : 0;
+            sum += i % ARRAY_EVERY ? 2 * i : 4 * i + 1;
         }
         qry_aggregate_reply *reply = bed_call(
             t, AGGREGATE,
