@@ -453,6 +453,40 @@ int model_answer(const struct model *m, const struct model_query *query, struct 
     return query->distinct_count ? drop_repeated(query, out, count) : count;
 }
 
+static bool has_position(const struct model_entity *entity, const struct conjunction *c,
+                         const struct orders *orders)
+{
+    struct model_value values[MODEL_VALUES + 1];
+    bool has = satisfies(entity, c);
+    for (int o = 0; has && o < orders->count; o++)
+        has = allowed_values(entity, c, orders->properties[o], false, values) > 0;
+    return has;
+}
+
+int model_elements(const struct model_query *query, const struct model_entity *entity, int property,
+                   struct model_value out[MODEL_VALUES])
+{
+    struct orders orders = orders_of(query);
+    struct model_value values[MODEL_VALUES + 1];
+    bool descending = false;
+    int count = 0;
+    for (int o = 0; o < orders.count; o++)
+        descending = orders.properties[o] == property ? orders.descending[o] : descending;
+    for (int way = 0; way < ways_of(query); way++) {
+        struct conjunction c = conjunction_of(query, way);
+        if (!has_position(entity, &c, &orders))
+            continue;
+        for (int i = allowed_values(entity, &c, property, descending, values); i-- > 0;) {
+            int at = 0;
+            while (at < count && compare_values(out[at], values[i]) != 0)
+                at++;
+            if (at == count)
+                out[count++] = values[i];
+        }
+    }
+    return count;
+}
+
 /* ---- queries ---- */
 
 static void make_filter(struct model *m, struct model_query *query, struct model_filter *filter,

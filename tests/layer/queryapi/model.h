@@ -90,6 +90,10 @@ int model_compare(const struct model_result *a, const struct model_result *b,
 bool model_reverse(struct model_query *query);
 /* Gives one of the query's filters other values. False: that changed what orders its results. */
 bool model_move_filter(struct model *m, struct model_query *query);
+/* The different values of a summed property that the query's filters allow an entity among its
+ * results. Returns how many. */
+int model_elements(const struct model_query *query, const struct model_entity *entity, int property,
+                   struct model_value out[MODEL_VALUES]);
 /* How many different indexed values an entity has for a property. */
 int model_several(const struct model_entity *entity, int property);
 

@@ -2,8 +2,6 @@
 #include "model_checks.h"
 
 #include <math.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 enum {
@@ -14,15 +12,6 @@ enum {
 
 #define MORE(name) GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__##name
 #define TEXT(...) base_arena_printf(&w->t->arena, __VA_ARGS__)
-#define EXPECT(condition, ...)                                   \
-    do {                                                         \
-        if (!(condition)) {                                      \
-            fprintf(stderr, "FAIL %s:%d: ", __FILE__, __LINE__); \
-            fprintf(stderr, __VA_ARGS__);                        \
-            fputc('\n', stderr);                                 \
-            abort();                                             \
-        }                                                        \
-    } while (0)
 
 static int pick(struct model_checker *w, int n)
 {
@@ -89,10 +78,7 @@ static const qry_time *read_time_of(int method, const void *reply)
                                : ((const qry_aggregate_reply *)reply)->batch->read_time;
 }
 
-/* Sends a request with these further fields, which *json gets as a whole. Beside writers, only the
- * reply tells which state it has seen, so the model's answer may be another one afterwards. */
-static CH_WAITS void *ask(struct model_checker *w, int method, const char *fields,
-                          const char **json)
+void *model_ask(struct model_checker *w, int method, const char *fields, const char **json)
 {
     bool ad_hoc = method != LOOKUP && (w->ad_hoc || w->reading == MODEL_AT_SNAPSHOT);
     struct base_status status;
@@ -125,6 +111,7 @@ static const char *open_query(struct model_checker *w, const char *name, bool ke
 struct window {
     int offset, limit;
     const char *start, *end;
+    bool only_skips; /* The limit is 0. */
 };
 
 /* Goes on from batch to batch as clients do, and returns all batches as one. */
@@ -136,8 +123,11 @@ static CH_WAITS const qry_batch *run(struct model_checker *w, struct window left
         const char *fields =
             TEXT("%s,'offset':%d,'startCursor':'%s','endCursor':'%s'%s}", query, left.offset,
                  left.start ? left.start : "", left.end ? left.end : "",
-                 left.limit ? TEXT(",'limit':%d", left.limit - (int)all->n_entity_results) : "");
-        const qry_batch *batch = ((qry_run_query_reply *)ask(w, RUN_QUERY, fields, json))->batch;
+                 left.limit || left.only_skips
+                     ? TEXT(",'limit':%d", left.limit - (int)all->n_entity_results)
+                     : "");
+        const qry_batch *batch =
+            ((qry_run_query_reply *)model_ask(w, RUN_QUERY, fields, json))->batch;
         const char *end = bed_base64(w->t, batch->end_cursor);
         left.offset -= batch->skipped_results;
         EXPECT(left.offset == 0 || (left.offset > 0 && batch->n_entity_results == 0),
@@ -245,7 +235,8 @@ static CH_WAITS void check_offset(struct model_checker *w, struct window window)
     const char *json;
     int skipped = MIN(window.offset, w->count), left = w->count - skipped;
     const qry_batch *batch = run(w, window, &json);
-    model_check_part(w, batch, skipped, window.limit ? MIN(left, window.limit) : left, json);
+    bool has_limit = window.limit || window.only_skips;
+    model_check_part(w, batch, skipped, has_limit ? MIN(left, window.limit) : left, json);
     EXPECT(batch->skipped_results == skipped, "%d skipped: %s", batch->skipped_results, json);
 }
 
@@ -266,7 +257,10 @@ void model_check_results(struct model_checker *w)
     EXPECT(w->whole->more_results == MORE(NO_MORE_RESULTS), "%s", json);
     w->results += w->count;
     check_pages(w, (1 + pick(w, 5)) * (w->model.count / MODEL_ENTITIES));
-    check_offset(w, (struct window){ .offset = pick(w, w->count + 2), .limit = 3 });
+    bool only_skips = pick(w, 4) == 0;
+    check_offset(w, (struct window){ .offset = pick(w, w->count + 2),
+                                     .limit = only_skips ? 0 : 3,
+                                     .only_skips = only_skips });
     if (w->count > 0)
         check_end(w, pick(w, w->count));
 }
@@ -337,26 +331,56 @@ static bool is_double(const qry_value *value, double expected)
            (isnan(expected) ? isnan(value->double_value) : value->double_value == expected);
 }
 
-/* The model's numbers are small halves, so their sum is exact in any order. */
-static void check_sum_and_average(const struct model_checker *w, const qry_value *sum,
-                                  const qry_value *average, const char *json)
+static bool projects(const struct model_query *query, int property)
 {
-    int property = w->query.added[0], numbers = 0;
+    for (int i = 0; i < query->projected_count; i++)
+        if (query->projected[i] == property)
+            return true;
+    return false;
+}
+
+/* The values that result `at` adds to a sum over the results that begin at `from`. An entity counts
+ * once, or once for each element if the property itself is projected. */
+static int added_values(const struct model_checker *w, int property, int from, int at,
+                        struct model_value values[MODEL_VALUES])
+{
+    const struct model_result *result = &w->all[at];
+    const struct model_value own = result->at[property];
+    bool projected = projects(&w->query, property);
+    for (const struct model_result *other = &w->all[from]; other < result; other++)
+        if (other->entity == result->entity &&
+            (!projected ||
+             (other->at[property].type == own.type && other->at[property].number == own.number)))
+            return 0;
+    if (!projected)
+        return model_elements(&w->query, result->entity, property, values);
+    values[0] = own;
+    return 1;
+}
+
+/* The model's numbers are small halves, so their sum is exact in any order. */
+static void check_sum_and_average(const struct model_checker *w, int property, int from, int to,
+                                  const qry_value *sum, const qry_value *average, const char *json)
+{
+    int numbers = 0;
     double total = 0;
     bool whole = true;
-    for (int i = 0; i < w->count; i++) {
-        struct model_value one = w->all[i].at[property];
-        if ((one.type != M_NUMBER && one.type != M_DOUBLE) ||
-            model_several(w->all[i].entity, property) > 1)
-            continue;
-        total += model_number(one);
-        numbers++;
-        whole = whole && one.type == M_NUMBER;
+    for (int at = from; at < to; at++) {
+        struct model_value values[MODEL_VALUES];
+        for (int i = added_values(w, property, from, at, values); i-- > 0;) {
+            if (values[i].type != M_NUMBER && values[i].type != M_DOUBLE)
+                continue;
+            total += model_number(values[i]);
+            numbers++;
+            whole = whole && values[i].type == M_NUMBER;
+        }
     }
     EXPECT(whole
                ? sum->value_type_case == VALUE(INTEGER_VALUE) && (double)sum->integer_value == total
                : is_double(sum, total),
            "the sum is %s, not %g: %s", bed_json(w->t, sum), total, json);
+    if (!average)
+        return;
     EXPECT(numbers ? is_double(average, total / numbers)
                    : average->value_type_case == VALUE(NULL_VALUE),
            "the average is %s, not %g / %d: %s", bed_json(w->t, average), total, numbers, json);
@@ -370,38 +394,94 @@ void model_check_count(struct model_checker *w)
         *query = open_query(
             w, "'aggregationQuery':{'aggregations':[{'count':{}}],'nestedQuery':", false);
     const qry_aggregate_reply *reply =
-        ask(w, AGGREGATE, TEXT("%s,'offset':%d,'limit':%d}}", query, offset, limit), &json);
+        model_ask(w, AGGREGATE, TEXT("%s,'offset':%d,'limit':%d}}", query, offset, limit), &json);
     int got = (int)aggregate_at(reply, 0)->integer_value;
     int expected = MIN(MAX(w->count - offset, 0), limit);
     EXPECT(got == expected, "the count is %d, not %d: %s", got, expected, json);
 }
 
+static void sort_by(struct model_checker *w, int property)
+{
+    struct model_query *query = &w->query;
+    for (int i = 0; i < query->order_count; i++)
+        if (query->orders[i] == property)
+            return;
+    query->descending[query->order_count] = pick(w, 2);
+    query->orders[query->order_count++] = property;
+}
+
+static bool filters_by(const struct model_query *query, int property)
+{
+    bool filters = query->any_count > 0;
+    for (int i = 0; i < query->all_count; i++)
+        filters = filters || query->all[i].property == property;
+    return filters;
+}
+
+/* The server may choose the direction of a summed or projected property. That would decide which
+ * entities a window has, and which of two equalities on an array counts. So such a query sorts. */
+static void choose_sums(struct model_checker *w, bool has_window)
+{
+    struct model_query *query = &w->query;
+    bool sorts = has_window || query->distinct_count > 0;
+    query->by_key = false;
+    query->added_count = 1 + (pick(w, 3) == 0);
+    if (pick(w, 2))
+        query->projected_count = 0;
+    for (int i = 0; i < query->added_count; i++) {
+        query->added[i] = pick(w, MODEL_PROPERTIES);
+        sorts = sorts || filters_by(query, query->added[i]);
+    }
+    for (int i = 0; sorts && i < query->distinct_count; i++)
+        sort_by(w, query->distinct[i]);
+    for (int i = 0; sorts && i < query->projected_count; i++)
+        sort_by(w, query->projected[i]);
+    for (int i = 0; sorts && i < query->added_count; i++)
+        sort_by(w, query->added[i]);
+}
+
+static const char *operation(struct model_checker *w, const char *name, int property)
+{
+    return TEXT("{'%s':{'property':{'name':'%s'}}}", name, model_names[property]);
+}
+
 void model_check_sums(struct model_checker *w)
 {
     struct model_query *query = &w->query;
-    int property = pick(w, MODEL_PROPERTIES);
-    bool equal = false;
-    const char *json, *sums = "";
-    query->projected_count = query->added_count = 0;
-    for (int i = 0; i < query->all_count; i++)
-        equal = equal || query->all[i].property == property;
-    if (!equal && query->any_count == 0 && query->kind && !query->by_key &&
-        query->distinct_count == 0) {
-        query->added[query->added_count++] = property;
-        sums = TEXT(",{'sum':{'property':{'name':'%s'}}},{'avg':{'property':{'name':'%s'}}}",
-                    model_names[property], model_names[property]);
+    bool has_window = pick(w, 2), counts = !query->kind || pick(w, 2), was_ad_hoc = w->ad_hoc;
+    const char *json, *list = "";
+    query->added_count = 0;
+    if (query->kind) {
+        choose_sums(w, has_window);
+        list = TEXT("%s,%s,%s", operation(w, "sum", query->added[0]),
+                    operation(w, "avg", query->added[0]),
+                    operation(w, "sum", query->added[query->added_count - 1]));
     }
+    if (counts)
+        list =
+            TEXT("%s%s{'count':{}},{'alias':'some','count':{'upTo':'2'}}", list, *list ? "," : "");
     work_out_answer(w);
-    const char *name = TEXT("'aggregationQuery':{'aggregations':[{'count':{}},{'alias':'some',"
-                            "'count':{'upTo':'2'}}%s],'nestedQuery':",
-                            sums);
+    int offset = has_window ? pick(w, 3) : 0, limit = pick(w, w->count + 2);
+    const char *name = TEXT("'aggregationQuery':{'aggregations':[%s],'nestedQuery':", list);
+    const char *window = has_window ? TEXT(",'offset':%d,'limit':%d", offset, limit) : "";
+    w->ad_hoc = was_ad_hoc || pick(w, 2); /* Most sums would need an index of their own. */
     const qry_aggregate_reply *reply =
-        ask(w, AGGREGATE, TEXT("%s}}", open_query(w, name, false)), &json);
-    int got = (int)aggregate_at(reply, 0)->integer_value;
-    EXPECT(got == w->count, "the count is %d, not %d: %s", got, w->count, json);
-    EXPECT(aggregate_at(reply, 1)->integer_value == MIN(w->count, 2), "%s", json);
-    if (query->added_count)
-        check_sum_and_average(w, aggregate_at(reply, 2), aggregate_at(reply, 3), json);
+        model_ask(w, AGGREGATE, TEXT("%s%s}}", open_query(w, name, false), window), &json);
+    w->ad_hoc = was_ad_hoc;
+
+    int from = MIN(offset, w->count), to = has_window ? MIN(from + limit, w->count) : w->count;
+    if (query->kind) {
+        check_sum_and_average(w, query->added[0], from, to, aggregate_at(reply, 0),
+                              aggregate_at(reply, 1), json);
+        check_sum_and_average(w, query->added[query->added_count - 1], from, to,
+                              aggregate_at(reply, 2), NULL, json);
+    }
+    if (!counts)
+        return;
+    size_t at = query->kind ? 3 : 0;
+    int got = (int)aggregate_at(reply, at)->integer_value;
+    EXPECT(got == to - from, "the count is %d, not %d: %s", got, to - from, json);
+    EXPECT(aggregate_at(reply, at + 1)->integer_value == MIN(got, 2), "%s", json);
 }
 
 /* ---- lookups ---- */
@@ -424,7 +504,7 @@ void model_check_lookup(struct model_checker *w)
         model_put_key(&keys, &w->model.entities[i]);
     }
     const Google__Datastore__V1__LookupResponse *reply =
-        ask(w, LOOKUP, TEXT("%s]", base_buf_keep_str(&w->t->arena, &keys)), &json);
+        model_ask(w, LOOKUP, TEXT("%s]", base_buf_keep_str(&w->t->arena, &keys)), &json);
     EXPECT(reply->n_found + reply->n_missing == asked, "%zu found and %zu missing: %s",
            reply->n_found, reply->n_missing, json);
     for (size_t i = 0; i < reply->n_found; i++) {

@@ -7,8 +7,21 @@
 #ifndef QUERYAPI_MODEL_CHECKS_H
 #define QUERYAPI_MODEL_CHECKS_H
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "bed.h"
 #include "model.h"
+
+#define EXPECT(condition, ...)                                   \
+    do {                                                         \
+        if (!(condition)) {                                      \
+            fprintf(stderr, "FAIL %s:%d: ", __FILE__, __LINE__); \
+            fprintf(stderr, __VA_ARGS__);                        \
+            fputc('\n', stderr);                                 \
+            abort();                                             \
+        }                                                        \
+    } while (0)
 
 enum model_reading {
     /* Nobody writes. Each request reads the present, and some begin a transaction for that. */
@@ -54,8 +67,11 @@ void model_check_rest(struct model_checker *w, int offset) CH_WAITS;
 void model_check_changed_query(struct model_checker *w) CH_WAITS;
 /* Checks a count alone, with any projection, of all results or a part. */
 void model_check_count(struct model_checker *w) CH_WAITS;
-/* Checks counts together with a sum and an average. It changes the query's projection. */
+/* Checks sums and an average of all results or a part, alone or beside counts. It changes the
+ * query's orders and projection. */
 void model_check_sums(struct model_checker *w) CH_WAITS;
+/* Checks a part of the list of namespaces, kinds or properties, and the rest behind it. */
+void model_check_metadata(struct model_checker *w) CH_WAITS;
 /* Looks up some of the model's keys. */
 void model_check_lookup(struct model_checker *w) CH_WAITS;
 
@@ -65,6 +81,10 @@ void model_check_whole(struct model_checker *w, const qry_batch *batch, const ch
 void model_check_part(const struct model_checker *w, const qry_batch *batch, int from, int count,
                       const char *json);
 
+/* Sends a request with these further fields, which *json gets as a whole. Beside writers, only the
+ * reply tells which state it has seen, so the model's answer may be another one afterwards. */
+void *model_ask(struct model_checker *w, int method, const char *fields,
+                const char **json) CH_WAITS;
 /* Sends a request until it is answered, or refused for good. Then *status is the caller's to free,
  * and the result is NULL. */
 void *model_send(struct model_checker *w, int method, const char *json,

@@ -19,7 +19,8 @@ if(TARGET queryapi_core)
   strata_test(test_qry_admin SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_admin.c
     DEPS qry_bed proto_datastore_admin_v1 proto_longrunning LABEL layer)
   set(qry_model ${CMAKE_CURRENT_LIST_DIR}/model.c ${CMAKE_CURRENT_LIST_DIR}/model_json.c)
-  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model_checks.c ${qry_model}
+  strata_test(test_qry_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_model.c ${CMAKE_CURRENT_LIST_DIR}/model_checks.c
+    ${CMAKE_CURRENT_LIST_DIR}/model_metadata.c ${qry_model}
     DEPS qry_bed LABEL layer TIMEOUT 300 SEEDED * FEW_SEEDS 4)
   strata_test(test_qry_unindexed_model SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_unindexed_model.c ${qry_model}
     DEPS qry_bed LABEL layer TIMEOUT 300 SEEDED * FEW_SEEDS 1)

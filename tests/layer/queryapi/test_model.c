@@ -183,6 +183,7 @@ static CH_WAITS void check_query(struct model_checker *w)
     if (ch_cell_level(w->t->server->env) >= 4)
         model_check_changed_query(w);
     model_check_count(w);
+    model_check_metadata(w);
     model_check_sums(w);
 }
 

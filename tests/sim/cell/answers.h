@@ -25,6 +25,12 @@ int64_t writers_commit_us(size_t back);
 /* Returns the greatest time of an acknowledged commit. */
 int64_t writers_newest_us(void);
 
+/* ---- answers_implicit.c ---- */
+
+/* Runs the checker's query or its whole kind as Node's client does in a transaction that has not
+ * begun, and commits. It leaves the checker's model and query as they were. */
+void implicit_transaction_check(const struct model_checker *of, struct ds_api *api) CH_WAITS;
+
 /* ---- answers_shortcuts.c ---- */
 
 /* Prints the shortcuts that no seed of the last swarm took, and returns their number. */

@@ -24,6 +24,13 @@ static const char *const shortcuts[] = {
     "queryapi plain rows taken",
     "queryapi jumped from a row that fails",
     "queryapi rest of a distinct value skipped",
+    /* A sum reads its index again for arrays, but no further than it must. */
+    "queryapi sum took the elements of arrays",
+    "queryapi sum found its last element",
+    /* A transaction shares the reads of its parent. The last two probes are the checker's own. */
+    "queryapi transaction inherited",
+    "implicit transaction of several batches committed",
+    "implicit transaction of several batches aborted",
     /* It does without an index that fits exactly. */
     "queryapi ties read backwards",
     "queryapi sorted in memory",

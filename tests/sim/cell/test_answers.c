@@ -183,6 +183,11 @@ static CH_WAITS void check_query(struct reader *reader)
     model_check_count(w);
     if (when == 1)
         read_beside_writers(reader);
+    model_check_metadata(w);
+    if (when != 2)
+        implicit_transaction_check(w, &world.api);
+    if (when == 1)
+        read_beside_writers(reader);
     model_check_sums(w);
     /* Only a long join crosses the ends of many pages, and a count of it costs little. */
     for (int i = 0; i < JOINS; i++) {
