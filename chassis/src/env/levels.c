@@ -10,7 +10,7 @@
 enum { WORD_BYTES_MAX = 80 };
 
 static const struct ch_level levels[] = {
-    [8] = { "unreleased", "allocated ids that never repeat; indexes of keys of other databases" },
+    [8] = { "unreleased", "allocated ids that never repeat; transactions that begin with a long query; indexes of keys of other databases" },
     [7] = { "1.5.0",
             "backups that record their feature level; automatic replacement of lost txservers; "
             "materialized views with Google's rules for NULL, and with long rows; "

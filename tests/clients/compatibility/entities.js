@@ -115,11 +115,12 @@ row('Datastore.Lookup LookupRequest.keys LookupResponse.found LookupResponse.mis
   assert.deepStrictEqual([reply.found.length, reply.missing.length], [1, 1]);
   assert(Number(reply.missing[0].version) > 0);
 });
-row('LookupResponse.deferred', 'A response holds about 3 MiB. Ask again for the deferred keys.', async () => {
+row('LookupResponse.deferred', 'A response holds about 3 MiB. Ask again for the deferred keys. A Lookup that begins a transaction defers none, so its response can be [larger](limits.md#datastore).', async () => {
   const keys = [1, 2, 3, 4, 5].map(id => key('Large', id));
   for (const one of keys) await put(one, { v: unindexed(str('x'.repeat(1000000))) });
   const reply = await lookup(keys);
   assert(reply.deferred.length >= 2 && reply.deferred.length + reply.found.length === 5);
+  assert.strictEqual((await lookup(keys.slice(0, 4), { read_options: { new_transaction: {} } })).found.length, 4);
 });
 row('LookupResponse.read_time', 'The time of the snapshot.', async () => {
   const written = (await put(key('Look', 'a'))).mutation_results[0];
@@ -167,7 +168,7 @@ row('ReadOptions.transaction TransactionOptions.read_only', 'A transaction reads
   assert.strictEqual((await get(key('Snap', 'a'), { read_options: { transaction } })).v.integer_value, '1');
   await refused('INVALID_ARGUMENT', 'Cannot modify entities in a read-only transaction.', 'Commit', { transaction, mutations: [upsert(key('Snap', 'a'))] });
 });
-row('ReadOptions.new_transaction LookupResponse.transaction RunQueryResponse.transaction RunAggregationQueryResponse.transaction', 'Begins a transaction. In Node (11.1), call `run()` first, or only the last batch of the first read is checked at commit. In Python (2.23), avoid `begin_later`, which leaves a first query unchecked.', async () => {
+row('ReadOptions.new_transaction LookupResponse.transaction RunQueryResponse.transaction RunAggregationQueryResponse.transaction', 'Begins a transaction. One that begins at the cursor of an unfinished batch [inherits the earlier reads](../guide/datastore.md#transactions-that-begin-with-a-read).', async () => {
   const read_options = { new_transaction: { read_only: {} } }, query = { kind: kind('Snap') };
   const replies = [await lookup(key('Snap', 'a'), { read_options }), await run(query, { read_options }),
     await call('RunAggregationQuery', { read_options, aggregation_query: { nested_query: query, aggregations: [{ count: {} }] } })];
@@ -276,13 +277,14 @@ row('CommitResponse.mutation_results MutationResult.key MutationResult.version M
 });
 
 section('Ids');
-row('Datastore.AllocateIds AllocateIdsRequest.keys AllocateIdsResponse.keys', 'Returns random ids, in the order of the keys.', async () => {
+row('Datastore.AllocateIds AllocateIdsRequest.keys AllocateIdsResponse.keys', 'Returns scattered ids that [never repeat](../guide/datastore.md#ids), in the order of the keys.', async () => {
   const { keys } = await call('AllocateIds', { keys: [key('X'), key('Y')] });
   assert.deepStrictEqual(keys.map(k => k.path[0].kind), ['X', 'Y']);
   assert.notStrictEqual(keys[0].path[0].id, keys[1].path[0].id);
+  assert(keys.every(k => BigInt(k.path[0].id) >> 51n === 3n));
   await refused('INVALID_ARGUMENT', 'Key must be incomplete', 'AllocateIds', { keys: [key('X', 1)] });
 });
-row('Datastore.ReserveIds ReserveIdsRequest.keys', 'Only validates the keys. Nothing is reserved, because generated ids have 52 random bits, and an insert whose generated id is taken gets another.', async () => {
+row('Datastore.ReserveIds ReserveIdsRequest.keys', 'Only validates the keys. Nothing is reserved. An insert whose generated id is taken gets another, and AllocateIds has [a range of its own](../guide/datastore.md#ids).', async () => {
   await call('ReserveIds', { keys: [key('X', 1), key('X', 'name')] });
   await refused('INVALID_ARGUMENT', 'must not be incomplete', 'ReserveIds', { keys: [key('X')] });
 }, 'never allocates a reserved id');

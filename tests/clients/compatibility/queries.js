@@ -127,14 +127,19 @@ row('AggregationQuery.Aggregation.count AggregationQuery.Aggregation.Count.up_to
   await refused('INVALID_ARGUMENT', 'greater than zero', 'RunAggregationQuery', { aggregation_query: { nested_query: { kind: K }, aggregations: [{ count: { up_to: { value: 0 } } }] } });
 });
 row('AggregationQuery.Aggregation.sum AggregationQuery.Aggregation.Sum.property AggregationQuery.Aggregation.avg AggregationQuery.Aggregation.Avg.property',
-  'An entity without an indexed value is left out of all the query\'s aggregations. Non-numbers are skipped, but a timestamp counts as microseconds, as in Firestore\'s emulator. An array with only one distinct number counts as that number. An array that an equality filter has matched counts as the value in that filter. A sum of integers stays an integer if it fits. An empty sum is 0, and an empty average null.', async () => {
+  'An entity without an indexed value is left out of all the query\'s aggregations. Non-numbers are skipped, but a timestamp counts as microseconds, as in Firestore\'s emulator. A sum of integers stays an integer if it fits. An empty sum is 0, and an empty average null.', async () => {
     await commit([upsert(key('Sum', 'a'), { v: int(2) }), upsert(key('Sum', 'b'), { v: list(int(4)) }), upsert(key('Sum', 'c'), { v: str('x') }), upsert(key('Sum', 'd'))]);
     const all = [{ alias: 's', sum: prop('v') }, { alias: 'a', avg: prop('v') }, { alias: 'n', count: {} }];
     const { s, a, n } = await aggregate({ kind: kind('Sum') }, all);
     assert.deepStrictEqual([s.integer_value, a.double_value, n.integer_value], ['6', 3, '3']);
     const none = await aggregate({ kind: kind('SumOfNothing') }, all);
     assert.deepStrictEqual([none.s.integer_value, none.a.null_value], ['0', 'NULL_VALUE']);
-  }, 'leaves out all arrays');
+  });
+row('AggregationQuery.Aggregation.sum', '[An array](../guide/datastore.md#sums-and-averages) adds each distinct element that the filters allow. A count, an offset and a limit still count entities, and no other array multiplies a sum.', async () => {
+  await commit([upsert(key('Sums', 'a'), { v: list(int(2), int(4), int(4), int(9)) }), upsert(key('Sums', 'b'), { v: list(int(25)) })]);
+  const { s, a, n } = await aggregate({ kind: kind('Sums') }, [{ alias: 's', sum: prop('v') }, { alias: 'a', avg: prop('v') }, { alias: 'n', count: {} }]);
+  assert.deepStrictEqual([s.integer_value, a.double_value, n.integer_value], ['40', 10, '2']);
+}, 'counts elements beside a sum, and multiplies a sum by the other arrays that the query sorts by or adds up, at least in its Firestore emulator');
 row('AggregationQuery.Aggregation.alias AggregationResult.aggregate_properties', 'The default aliases are `property_1` and so on.', async () => {
   await prepare();
   assert.deepStrictEqual(Object.keys(await aggregate({ kind: K }, [{ count: {} }, { alias: 'x', count: {} }, { count: {} }])).sort(), ['property_1', 'property_2', 'x']);
