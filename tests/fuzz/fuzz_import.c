@@ -175,6 +175,11 @@ static const char *const lines[] = {
     "{\"key\": {\"path\": [{\"kind\": \"K\"}]}}\r\n\n{\"key\": {\"path\": [{\"kind\": \"L\"}]}}",
     "[{\"key\": \"City/5\", \"name\": \"a\", \"size\": [1, 2.5]},\n{\"key\": \"City/6\", \"size\": "
     "\"1,250\"}]",
+    ("{\"key\": \"K/5\", \"at\": [[1, 2.5]], \"size\": {\"key\": \"L/ (in project q, namespace "
+     "n)\", "
+     "\"a\": [2, \"AP8B\"], \"__types__\": {\"key\": \"entity key\", \"a\": {\"array\": "
+     "\"json meaning 5\", \"elements\": [\"double\", \"blob unindexed meaning 18\"]}}}, "
+     "\"__types__\": {\"at\": \"point\"}}"),
     "{\"name\": {\"0\": \"a\\\"}\", \"1\": null}, \"size\": {\"0\": [1.5, {}], \"1\": 1e-400}}",
     ("{\"name\": {\"$oid\": \"64b000000000000000000001\"}, \"size\": {\"a\": [{\"$date\": -5}, "
      "{\"$numberDecimal\": \"1.10\"}, NaN, {\"$binary\": \"AP8B\", \"$type\": \"4\"}, [2.5]]}}"),

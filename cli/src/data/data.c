@@ -1,6 +1,7 @@
 /* data.c: strata gql, get, put and delete: looking at the data of a database, and small changes. */
 #include "bulk_delete.h"
 #include "common/missing.h"
+#include "typed_json.h"
 
 /* ---- gql ---- */
 
@@ -49,7 +50,7 @@ static CH_WAITS struct base_status query(struct cli_db *db, const char *text)
         if (!db->json && batch->n_entity_results > 0)
             table_print(&db->page, batch);
         for (size_t i = 0; db->json && i < batch->n_entity_results; i++)
-            puts(cli_entity_show(&db->page, batch->entity_results[i]->entity));
+            puts(cli_typed_show(&db->page, batch->entity_results[i]->entity));
     }
     if (!results)
         cli_missing_note(db->cli, db->project, db->database);
@@ -184,7 +185,7 @@ static CH_WAITS struct base_status get(struct cli_db *db, size_t count, char **k
     while (request.n_keys > 0) {
         BASE_TRY(cli_db_call(db, CLI_DATASTORE(LOOKUP), &request, &reply));
         for (size_t i = 0; i < reply->n_found; i++)
-            puts(cli_entity_show(&db->page, reply->found[i]->entity));
+            puts(cli_typed_show(&db->page, reply->found[i]->entity));
         for (size_t i = 0; i < reply->n_missing; i++)
             missing =
                 base_arena_printf(arena, "%s%s%s", missing ? missing : "", missing ? ", " : "",
@@ -211,13 +212,13 @@ static CH_WAITS int get_run(struct cli *cli, const struct cli_args *args)
 static CH_WAITS struct base_status put(struct cli_db *db, const char *key, const char *properties)
 {
     struct base_arena *arena = &db->cli->arena;
-    qry_value *value;
+    struct qry_scope scope = { .project = base_bytes_str(db->project),
+                               .database = base_bytes_str(db->database) };
+    qry_entity *entity;
 
-    BASE_TRY(cli_value_of_json(arena, base_bytes_str(properties), &value));
-    if (value->value_type_case != VALUE(ENTITY_VALUE))
-        return BAD("properties are a JSON object, such as {\"size\": 3}");
-    BASE_TRY(qry_key_from_text(arena, key, db->name_space, &value->entity_value->key));
-    return cli_db_commit(db, (qry_mutation *[]){ cli_upsert(arena, value->entity_value) }, 1);
+    BASE_TRY(
+        cli_typed_read(arena, &scope, db->name_space, key, base_bytes_str(properties), &entity));
+    return cli_db_commit(db, (qry_mutation *[]){ cli_upsert(arena, entity) }, 1);
 }
 
 static CH_WAITS int put_run(struct cli *cli, const struct cli_args *args)
@@ -270,10 +271,15 @@ const struct cli_command cli_data_commands[] = {
     { "get", "KEY...", "Print entities as JSON", "get Country/CH/City/5", get_run, CLI_DB_TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags,
       "A key is a path of kinds, each with an ID or a name. A name that looks like an ID has "
-      "quotes: City/'5'." },
+      "quotes: City/'5'.\n"
+      "A member __types__ has what JSON does not tell, such as which texts are timestamps and "
+      "which values are unindexed. So strata put stores the output as it was." },
     { "put", "KEY JSON", "Store an entity, or replace all its properties",
       "put City/Bern '{\"population\": 134000}'", put_run, CLI_DB_TRAITS,
-      CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags },
+      CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags,
+      "JSON is an object of properties, or what strata get prints. A member __types__ gives "
+      "properties a type, or excludes them from indexes: {\"due\": \"timestamp\", \"notes\": "
+      "\"text unindexed\"}." },
     { "delete", "[KEY...]", "Delete entities, or whole kinds and namespaces", "delete City/Bern",
       delete_run, CLI_DB_TRAITS,
       CLI_FLAGS({ "--kinds", CLI_TEXT, "KIND,...", "All entities of these kinds." },

@@ -169,13 +169,17 @@ static struct base_bytes key_show(struct base_arena *arena, const qry_key *key, 
         base_arena_printf(arena, "%s%s%s", qry_key_to_text(arena, key), where, *where ? ")" : ""));
 }
 
+const char *cli_key_member(const qry_entity *entity)
+{
+    return cli_entity_get(entity, BASE_BYTES_LIT("key")) ? "__key__" : "key";
+}
+
 static void put_entity(struct base_arena *arena, struct base_buf *out, const qry_entity *entity,
                        const qry_key *home)
 {
     base_buf_put_str(out, "{");
     if (entity->key) {
-        base_buf_put_str(out, cli_entity_get(entity, BASE_BYTES_LIT("key")) ? "\"__key__\": "
-                                                                            : "\"key\": ");
+        base_buf_printf(out, "\"%s\": ", cli_key_member(entity));
         put_string(out, key_show(arena, entity->key, home), false);
     }
     for (size_t i = 0; i < entity->n_properties; i++) {

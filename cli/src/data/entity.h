@@ -30,8 +30,10 @@ qry_mutation *cli_upsert(struct base_arena *arena, qry_entity *entity);
  * that is beside `home`, the key of the entity that has the value. That may be NULL. */
 const char *cli_value_show(struct base_arena *arena, const qry_value *value, const qry_key *home,
                            bool bare);
-/* {"key": "City/5", "name": "Bern", …}. With a property "key", the key is "__key__". */
+/* {"key": "City/5", "name": "Bern", …}. typed_json.h adds what this does not tell. */
 const char *cli_entity_show(struct base_arena *arena, const qry_entity *entity);
+/* The name of the member that shows the key: "key", or "__key__" if a property has that name. */
+const char *cli_key_member(const qry_entity *entity);
 /* NULL: it has no such property. */
 const qry_value *cli_entity_get(const qry_entity *entity, struct base_bytes name);
 

@@ -199,7 +199,7 @@ static CH_WAITS struct base_status read_all(struct importing *im, bool checking)
     im->importer =
         (struct qry_importer){ &t->run,
                                t->selection,
-                               { base_bytes_str(t->db.project), base_bytes_str(t->db.database) },
+                               im->schema.scope,
                                im,
                                .store = checking ? check : commit,
                                .batch = checking ? 1 : COMMIT_ENTITIES,
@@ -255,8 +255,12 @@ static void import_reset(struct importing *im)
 {
     free(im->schema.spelled);
     cli_duplicates_free(&im->duplicates);
-    im->schema =
-        (struct cli_schema){ &im->t.db.cli->arena, &im->flags, im->t.db.name_space, &im->parts };
+    im->schema = (struct cli_schema){ .arena = &im->t.db.cli->arena,
+                                      .flags = &im->flags,
+                                      .name_space = im->t.db.name_space,
+                                      .parts = &im->parts,
+                                      .scope = { .project = base_bytes_str(im->t.db.project),
+                                                 .database = base_bytes_str(im->t.db.database) } };
     im->duplicates = (struct cli_duplicates){ KEYS_IN_MEMORY };
     im->t.run = (struct qry_run){ { im->t.db.cli->env }, .tell = progress_show, .self = im };
     im->at_entity = im->makes_ids = false;

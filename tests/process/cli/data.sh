@@ -54,7 +54,7 @@ shows '1 1 2.0 xxx' gql 'SELECT * FROM Wide'
 for name in 007 99999999999999999999 "'-5'" "'it''s/a'"; do
   "$strata" put "Odd/$name" '{"key": [1], "x": 1.0, "text": " 5"}'
   "$strata" export "$dir/odd.csv" --kinds Odd && "$strata" import "$dir/odd.csv" --project copy
-  shows "{\"__key__\": \"Odd/$name\", \"key\": [1], \"x\": 1.0, \"text\": \" 5\"}" get "Odd/$name" --project copy
+  shows "{\"__key__\": \"Odd/$name\", \"key\": [1], \"x\": 1.0, \"text\": \" 5\", \"__types__\": {\"x\": \"double\"}}" get "Odd/$name" --project copy
 done
 nul="Nul/''\\0'a'\\0''''" # NUL, a, NUL, a quote
 "$strata" put "$nul" '{"n": 7}' && "$strata" export "$dir/nul.csv" --kinds Nul && "$strata" import "$dir/nul.csv" --project copy
@@ -74,7 +74,7 @@ key() { echo "{\"partitionId\": {\"projectId\": \"$1\", \"namespaceId\": \"$2\"}
 echo "{\"key\": $(key p '' ', "id": 1'), \"properties\": {\"near\": {\"keyValue\": $(key p '' ', "id": 2')},
   \"far\": {\"keyValue\": $(key p tenant ', "id": 2')}, \"inner\": {\"entityValue\": {\"key\": $(key p '' '')}}}}" | tr -d '\n' >"$dir/keys.jsonl"
 "$strata" import "$dir/keys.jsonl" || fail "import of keys"
-for text in '"near": "U/2"' '"far": "U/2 (in namespace tenant)"' '"inner": {"key": "U/"}'; do shows "$text" get U/1; done
+for text in '"near": "U/2"' '"far": "U/2 (in namespace tenant)"' '"inner": {"key": "U/",'; do shows "$text" get U/1; done
 shows 'U/2 (in namespace tenant)' gql 'SELECT * FROM U'
 
 # Users' text stays text: no control reaches the terminal, no name begins a line, and what programs read means the same.
@@ -182,6 +182,7 @@ shows 'B/1 1 result' gql 'SELECT __key__' --database gone
 shows deleted database delete gone --yes
 shows restored backup restore "$dir/vault" --database "$gone"
 shows 'B/1 1 result' gql 'SELECT __key__' --database gone
+. "$(dirname "$0")/typed_json.sh"
 . "$(dirname "$0")/settings.sh"
 . "$(dirname "$0")/missing.sh"
 . "$(dirname "$0")/submit.sh"

@@ -17,6 +17,8 @@ refuses() {
   text=$("$strata" "$@" 2>&1 </dev/null) && fail "strata $*: succeeded: $text"
   grep -qF -e "$wanted" <<<"$text" || fail "strata $*: no \"$wanted\" in: $text"
 }
+# entities KIND: the kind's entities as JSON in one line, without the members __types__, which typed_json.sh tests.
+entities() { "$strata" gql "SELECT * FROM $1" --json 2>/dev/null | sed 's/, "__types__": {[^{}]*}//g' | paste -sd ' '; }
 # soon 'PATTERN' COMMAND…: the command's output, with single spaces, comes to have the pattern. Else the test ends.
 soon() {
   local wanted=$1 text end=$((SECONDS + 60))

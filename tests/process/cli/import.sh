@@ -10,13 +10,14 @@ export STRATA_DIR=$dir/cell DATASTORE_PROJECT_ID=p
 cd "$dir" || exit 1
 
 put() { printf '%b' "$2" >"$1"; }
+# holds KIND 'TEXT'
+holds() { [[ $(entities "$1") = *"$2"* ]] || fail "no $2 in $(entities "$1")"; }
 n=0
 # same ARGUMENTS...: the import gives these two towns.
 same() {
   local kind=T$((++n)) text
   text=$("$strata" import --kind $kind "$@" 2>&1) || fail "import $n, $*: $text"
-  shows "{\"key\": \"$kind/1\", \"name\": \"Zürich\", \"size\": 1234.5, \"old\": true} {\"key\": \"$kind/2\", \"name\": \"Bern\", \"size\": 10.0, \"old\": false}" \
-    gql "SELECT * FROM $kind" --json
+  holds $kind "{\"key\": \"$kind/1\", \"name\": \"Zürich\", \"size\": 1234.5, \"old\": true} {\"key\": \"$kind/2\", \"name\": \"Bern\", \"size\": 10.0, \"old\": false}"
 }
 clean='__key__,name,size,old\n1,Zürich,1234.5,true\n2,Bern,10,false'
 while read -r text; do
@@ -63,7 +64,7 @@ while IFS='|' read -r text flags said first second; do
   kind=C$((++n))
   read -ra flags <<<"$flags"
   shows "$said" import - --kind $kind "${flags[@]}" < <(printf '%b' "$text")
-  shows "$kind/1\", $first}${second:+ {\"key\": \"$kind/2\", $second\}}" gql "SELECT * FROM $kind" --json
+  holds $kind "$kind/1\", $first}${second:+ {\"key\": \"$kind/2\", $second\}}"
 done <<'EOF'
 __key__,a\n1,01067\n2,10115||line 2 is not a number; --types a:integer|"a": "01067"|"a": "10115"
 __key__,a\n1,01067\n2,12.0|--types A:Integer|a integer 2|"a": 1067|"a": 12
@@ -217,7 +218,7 @@ shows '0 results in' gql 'SELECT * FROM Bad'
 put old.csv "__key__,a\r\nOld/1,9.5\r\nOld/2,10\r\nOld/3,\"34\"\r\nOld/4,'=1\r\nOld/5,\"1,250\"\r\n"
 shows 'imported 5' import old.csv
 shows "Old/1 9.5 Old/2 10 Old/3 34 Old/4 '=1 Old/5 1,250" gql 'SELECT * FROM Old'
-"$strata" put Old/6 '{"key": "x/y", "a": [1, {"b": 2.0}]}'
+"$strata" put Old/6 '{"__key__": "Old/6", "key": "x/y", "a": [1, {"b": 2.0}]}'
 "$strata" gql 'SELECT * FROM Old' --json | tee old.json | "$strata" import - --project gql || fail "import of gql"
 "$strata" gql 'SELECT * FROM Old' --json --project gql | diff - old.json || fail "gql --json has changed an entity"
 

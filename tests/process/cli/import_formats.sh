@@ -26,7 +26,7 @@ while IFS='|' read -r text flags said stored; do
   kind=K$((++n))
   read -ra flags <<<"$flags"
   shows "$said" import - --kind $kind "${flags[@]}" < <(printf '%b' "$text")
-  got=$("$strata" gql "SELECT * FROM $kind" --json 2>/dev/null | sed "s|$kind/|K/|g" | paste -sd ' ')
+  got=$(entities $kind | sed "s|$kind/|K/|g")
   [ "$got" = "$stored" ] || fail "$text: stored $got"
 done <<'EOF'
 {"_id":{"$oid":"64b000000000000000000001"},"a":{"$date":"2024-03-04T05:06:07.5Z"}}|--key _id|is read as MongoDB's|{"key": "K/64b000000000000000000001", "a": "2024-03-04T05:06:07.500Z"}
@@ -163,7 +163,7 @@ while IFS='|' read -r text flags flag stored; do
   [ -n "$stored" ] || { [[ -z $advice && $said = note:* ]] || fail "$text: $said"; continue; }
   eval "flags+=(${advice/ with --/ --})"
   shows imported import advised.txt --kind $kind "${flags[@]}"
-  got=$("$strata" gql "SELECT * FROM $kind" --json 2>/dev/null | sed "s|$kind/|K/|g" | paste -sd ' ')
+  got=$(entities $kind | sed "s|$kind/|K/|g")
   [ "$got" = "$stored" ] || fail "$text with $advice: stored $got"
 done <<'EOF'
 {"id":1,"a":"25"}{"id":2,"a":""}||--types|{"key": "K/1", "a": 25} {"key": "K/2"}

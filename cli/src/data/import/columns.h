@@ -8,6 +8,7 @@
 
 #include "data/csv.h"
 #include "parts.h"
+#include "queryapi/check.h"
 #include "spelling.h"
 
 enum {
@@ -79,15 +80,16 @@ struct cli_column_set {
     size_t count;
 };
 
-/* Set the first four fields, and zero the rest. */
+/* Set the first five fields, and zero the rest. */
 struct cli_schema {
     struct base_arena *arena;
     const struct cli_import_flags *flags;
     const char *name_space;
     const struct cli_parts *parts;
-    char separator; /* 0 in a JSON file, and in a table with a schema */
-    bool is_export; /* set before the decision */
-    bool some_bare; /* if not, quotes say nothing about a cell's type */
+    struct qry_scope scope; /* The entities go into this project and database. */
+    char separator;         /* 0 in a JSON file, and in a table with a schema */
+    bool is_export;         /* set before the decision */
+    bool some_bare;         /* if not, quotes say nothing about a cell's type */
     bool has_labels, quoted_header;
     bool from_r;       /* as its header shows; quotes then mean text, and no number has thousands */
     bool translated;   /* from another database's JSON */

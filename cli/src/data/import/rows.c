@@ -2,6 +2,7 @@
  * after the other. */
 #include <inttypes.h>
 
+#include "data/typed_json.h"
 #include "source.h"
 
 struct base_status cli_source_blame(const struct cli_source *source, struct base_status status)
@@ -174,6 +175,19 @@ static struct base_status table_row(struct cli_source *source, struct base_arena
     return status;
 }
 
+/* Whether the object has types as `strata gql --json` prints them. If --omit or --rename names
+ * their member, it is the file's own. */
+static bool has_types(const struct cli_source *source, struct base_bytes text)
+{
+    static const char member[] = "\"" CLI_TYPES_COLUMN "\"";
+    const struct cli_import_flags *flags = source->schema->flags;
+
+    return source->translator.dialect == CLI_PLAIN &&
+           memmem(text.data, text.len, member, strlen(member)) &&
+           !strstr(flags->omit ?: "", CLI_TYPES_COLUMN) &&
+           !strstr(flags->rename ?: "", CLI_TYPES_COLUMN);
+}
+
 static struct base_status json_row(struct cli_source *source, struct base_arena *arena,
                                    struct cli_row *row)
 {
@@ -192,12 +206,19 @@ static struct base_status json_row(struct cli_source *source, struct base_arena 
         source->sign = sign == CLI_PLAIN ? source->sign : sign;
     }
     BASE_TRY(cli_dialect_parse(translator->dialect, arena, &text, &object));
+    bool typed = has_types(source, text);
+
+    if (typed)
+        BASE_TRY(
+            cli_types_apply(arena, &source->schema->scope, source->schema->name_space, object));
     row->fields = BASE_NEW_ARRAY(arena, struct cli_field, object->n_properties);
     for (size_t i = 0; i < object->n_properties; i++) {
         const qry_property *member = object->properties[i];
-        struct cli_field field = { .value = member->value,
-                                   .json = cli_json_member_take(&text).value };
+        struct cli_field field = { .value = member->value };
 
+        /* The types have changed the members and their numbers, so the text does not match them. */
+        if (!typed)
+            field.json = cli_json_member_take(&text).value;
         BASE_TRY(cli_schema_column(source->schema, ch_bytes_of(member->key), &field.column));
         if (field.column->omitted)
             continue;
