@@ -86,21 +86,24 @@ static const struct cli_command own_commands[] = {
 
 #define LISTS(...) ((const struct cli_command *const[]){ __VA_ARGS__, NULL })
 
+#define DATA "Data"
+#define PROJECTS "Projects"
+
 const struct cli_section cli_commands[] = {
     { "Start and stop",
       LISTS(cli_up_commands, cli_down_commands, cli_emulator_commands, cli_env_commands) },
-    { "Data", LISTS(cli_data_commands, cli_export_commands, cli_import_commands, cli_index_commands,
-                    cli_copy_commands, cli_database_commands, cli_ttl_commands, cli_sample_commands,
-                    cli_sql_commands, cli_table_commands, cli_family_commands, cli_view_commands,
-                    cli_instance_commands, cli_backup_commands, cli_schedule_commands,
-                    cli_backup_key_commands, cli_table_backup_commands, cli_export_bucket_commands,
-                    cli_operation_commands) },
+    { DATA, LISTS(cli_data_commands, cli_export_commands, cli_import_commands, cli_index_commands,
+                  cli_copy_commands, cli_database_commands, cli_ttl_commands, cli_sample_commands,
+                  cli_sql_commands, cli_table_commands, cli_family_commands, cli_view_commands,
+                  cli_instance_commands, cli_backup_commands, cli_schedule_commands,
+                  cli_backup_key_commands, cli_table_backup_commands, cli_export_bucket_commands,
+                  cli_operation_commands) },
     { "Health and performance",
       LISTS(cli_status_commands, cli_console_commands, cli_task_commands, cli_log_commands,
             cli_trace_commands, cli_query_stats_commands, cli_metric_commands, cli_check_commands,
             cli_audit_commands, cli_support_commands) },
-    { "Projects", LISTS(cli_project_commands, cli_bill_commands, cli_quota_commands,
-                        cli_credentials_commands) },
+    { PROJECTS, LISTS(cli_project_commands, cli_bill_commands, cli_quota_commands,
+                      cli_credentials_commands) },
     { "Changing a cluster",
       LISTS(cli_machine_commands, cli_join_commands, cli_machine_key_commands, cli_master_commands,
             cli_job_commands, cli_job_show_commands, cli_scaling_commands, cli_setting_commands,
@@ -113,3 +116,24 @@ const struct cli_section cli_commands[] = {
                               cli_authority_commands, cli_init_commands, cli_relay_commands) },
     { 0 },
 };
+
+static bool is_in_section(const struct cli_command *command, const char *title)
+{
+    const struct cli_section *section = cli_commands;
+
+    while (strcmp(section->title, title) != 0)
+        section++;
+    for (const struct cli_command *const *list = section->lists; *list; list++)
+        for (const struct cli_command *one = *list; one->name; one++)
+            if (one == command)
+                return true;
+    return false;
+}
+
+/* It goes by the table, so that a new subcommand needs no mark. */
+bool cli_is_data_command(const struct cli_args *args)
+{
+    return args->command->traits & CLI_CLUSTER &&
+           (is_in_section(args->command, DATA) || is_in_section(args->command, PROJECTS) ||
+            cli_takes(args, "--project"));
+}

@@ -6,4 +6,7 @@
 
 extern const struct cli_section cli_commands[];
 
+/* Whether the subcommand reads or changes what a cluster stores for its clients. */
+bool cli_is_data_command(const struct cli_args *args);
+
 #endif

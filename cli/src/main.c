@@ -11,6 +11,7 @@
 #include "chassis/log.h"
 #include "commands.h"
 #include "emulator/cbtemulator.h"
+#include "common/client_variables.h"
 #include "common/emulators.h"
 #include "common/level.h"
 #include "zones/zones.h"
@@ -30,7 +31,7 @@ static char *whole_path(const char *path)
 }
 
 /* The cluster's directory, as cli_directory_help says. NULL: there is no such context. */
-static const char *dir_choose(struct cli *cli, const struct cli_args *args)
+static CH_WAITS const char *dir_choose(struct cli *cli, const struct cli_args *args)
 {
     const char *usual = getenv("STRATA_DIR"),
                *context = cli_context_dir(cli, cli_text(args, "--context", NULL));
@@ -55,6 +56,17 @@ static const char *dir_choose(struct cli *cli, const struct cli_args *args)
     return emulator ? emulator : ".strata";
 }
 
+/* Whether nobody has named the cluster, and it is not a developer's local one. A script that was
+ * written for an emulator reaches such a cluster by accident. */
+static bool may_be_production(struct cli *cli, const struct cli_args *args)
+{
+    const char *usual = getenv("STRATA_DIR");
+
+    if (cli_has(args, "--dir") || cli_has(args, "--context") || (usual && *usual))
+        return false;
+    return cli_is_fleet(cli) || strcmp(cli->given_dir, CLI_INSTALLED_DIR) == 0;
+}
+
 /* If no clustermaster tells the time at once, the command goes by this host's clock. */
 static CH_WAITS void time_learn(struct cli *cli)
 {
@@ -75,6 +87,9 @@ static CH_WAITS int command_run(struct cli *cli, const struct cli_args *args)
     const char *zone = cli_text(args, "--zone", NULL);
 
     if ((zone || !(traits & CLI_ALL_ZONES)) && !cli_zone_choose(cli, zone))
+        return CLI_USAGE;
+    if (cli_is_data_command(args) && may_be_production(cli, args) &&
+        cli_exit(cli, cli_client_variables_check(cli)) != CLI_OK)
         return CLI_USAGE;
     if (traits & CLI_RUNNING && base_status_drop(cli_cell_load(cli)) == BASE_OK &&
         cli_stopped_say(cli))

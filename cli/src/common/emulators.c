@@ -70,21 +70,6 @@ size_t cli_emulators_list(struct cli *cli, bool running, const char ***entries)
     return count;
 }
 
-const char *cli_emulator_find(struct cli *cli)
-{
-    const char **entries;
-    size_t count = cli_emulators_list(cli, true, &entries);
-
-    if (count == 0)
-        return NULL;
-    const char *dir = base_arena_printf(&cli->arena, "%s/cluster", entries[count - 1]);
-
-    if (count > 1)
-        fprintf(stderr, "note: this is the newest of %zu emulators; --dir chooses another\n",
-                count);
-    return dir;
-}
-
 static const char *text_of(struct cli *cli, const json_t *object, const char *key)
 {
     const char *text = json_string_value(json_object_get(object, key));
@@ -105,6 +90,50 @@ struct base_status cli_emulator_read(struct cli *cli)
     json_decref(root);
     base_buf_free(&text);
     return status;
+}
+
+/* The port tells one host's emulators apart, under whichever name a client reaches that host. */
+static bool has_port_of(const char *endpoint, const char *variable)
+{
+    const char *port = strrchr(endpoint ?: "", ':'), *named = strrchr(getenv(variable) ?: "", ':');
+
+    return port && named && strcmp(port, named) == 0;
+}
+
+static CH_WAITS bool is_named(struct cli *cli, char *dir)
+{
+    struct cli other = { .env = cli->env, .dir = dir };
+    const char *const *endpoints = other.emulator.endpoints;
+
+    base_status_drop(cli_emulator_read(&other));
+    bool named = has_port_of(endpoints[CLI_FRONT_DATASTORE], "DATASTORE_EMULATOR_HOST") ||
+                 has_port_of(endpoints[CLI_FRONT_BIGTABLE], "BIGTABLE_EMULATOR_HOST");
+
+    base_arena_free(&other.arena);
+    return named;
+}
+
+const char *cli_emulator_find(struct cli *cli)
+{
+    const char **entries;
+    size_t count = cli_emulators_list(cli, true, &entries), named = 0;
+    const char *newest = NULL, *chosen = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        char *dir = base_arena_printf(&cli->arena, "%s/cluster", entries[i]);
+
+        newest = dir;
+        if (is_named(cli, dir)) {
+            chosen = dir;
+            named++;
+        }
+    }
+    if (named == 1)
+        return chosen;
+    if (count > 1)
+        fprintf(stderr, "note: this is the newest of %zu emulators; --dir chooses another\n",
+                count);
+    return newest;
 }
 
 struct base_status cli_emulator_write(struct cli *cli)

@@ -16,8 +16,9 @@ struct base_status cli_emulators_home(struct cli *cli, bool make,
 /* The entries whose emulator runs, or with `running` false those that it has left behind. The last
  * one was started last. */
 size_t cli_emulators_list(struct cli *cli, bool running, const char ***entries);
-/* The cluster's directory of the emulator that was started last. NULL: none runs. */
-const char *cli_emulator_find(struct cli *cli);
+/* The cluster's directory of the one emulator that the clients' variables name, or else of the one
+ * that was started last. NULL: none runs. */
+const char *cli_emulator_find(struct cli *cli) CH_WAITS;
 
 /* Reads endpoints.json into cli->emulator. NOT_FOUND: the emulator is not ready. */
 struct base_status cli_emulator_read(struct cli *cli) CH_WAITS BASE_MUST_CHECK;

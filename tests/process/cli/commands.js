@@ -307,9 +307,31 @@ async function withoutTls() {
   has(json(`trace ${trace} --dir local`).spans[0], { trace });
 }
 
+// A seed script sets an emulator's variable. It must not reach the current context, or a secured cluster in ./.strata.
+function emulatorVariables() {
+  run(run('admin token anna').stdout.match(/context join \S+ \S+/)[0], '--as', 'prod');
+  const unnamed = (variables, line, cwd = dir) =>
+    spawnSync(strata, line.split(' '), { cwd, env: { ...env, STRATA_DIR: '', ...variables }, encoding: 'utf8' });
+  const datastore = { DATASTORE_EMULATOR_HOST: '127.0.0.1:1' };
+  const stops = ({ status, stderr }, pattern) => assert(status === 2 && pattern.test(stderr), stderr);
+  for (const line of ['put Seed/1 {}', 'get Seed/1', 'import none.csv', 'table create seed', 'sql 1', 'project delete shop', 'entity-groups']) {
+    stops(unnamed(datastore, line), /DATASTORE_EMULATOR_HOST .* 127\.0\.0\.1:1, .* current context prod\b.* --context prod /);
+  }
+  stops(unnamed({ BIGTABLE_EMULATOR_HOST: '127.0.0.1:1' }, 'table create seed'), /BIGTABLE_EMULATOR_HOST/);
+  fs.mkdirSync(`${dir}/project`);
+  fs.symlinkSync(env.STRATA_DIR, `${dir}/project/.strata`);
+  stops(unnamed(datastore, 'put Seed/1 {}', `${dir}/project`), /--dir \S+\/project\/\.strata /);
+  refused(1, /there is no Seed\/1/, 'get Seed/1');
+  for (const [variables, line] of [[datastore, 'put Seed/1 {} --context prod'], [datastore, 'get Seed/1 --dir cluster'], [datastore, 'ps'],
+    [{ ...datastore, STRATA_DIR: env.STRATA_DIR }, 'get Seed/1'], [{ DATASTORE_EMULATOR_HOST: '' }, 'get Seed/1']]) {
+    const { status, stderr } = unnamed(variables, line);
+    assert.equal(status, 0, `strata ${line}: ${stderr}`);
+  }
+}
+
 async function main() {
   assert.match(run('cluster init --advertise 127.0.0.1 --no-limits --cpu 4 --memory 8GiB').stdout, /the cluster is up \(1 machine, /);
-  for (const step of [emptyLists, cluster, entities, tables, schemas, viewsAndInstances, backups, databaseForms, projects, observation]) {
+  for (const step of [emptyLists, cluster, entities, tables, schemas, viewsAndInstances, backups, databaseForms, projects, observation, emulatorVariables]) {
     try {
       step();
     } catch (error) { // The later steps may find more.

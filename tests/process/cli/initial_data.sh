@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # An emulator is ready with the data of --init, continues from its last export, and never loads data over a user's changes.   initial_data.sh STRATA
 set -uo pipefail
-strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-init-XXXXXX") emulator=
-export DATASTORE_PROJECT_ID=p
+strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-init-XXXXXX") emulator= newer=
+export DATASTORE_PROJECT_ID=p TMPDIR=$dir XDG_CONFIG_HOME=$dir
 . "$(dirname "$0")/expect.sh"
 # shellcheck disable=SC2317 # expect.sh calls it at exit
-finish() { [ -z "$emulator" ] || stop; rm -rf "$dir"; }
+finish() { [ -z "$emulator" ] || stop; [ -z "$newer" ] || { kill "$newer"; wait "$newer"; }; rm -rf "$dir"; }
 cp -r "$(dirname "$0")/../../../samples/init" "$dir/init"
 
 start() {
@@ -34,6 +34,15 @@ shows 2024-05-01T09:00:00Z get User/ada
 shows order-5 table tablets orders
 shows 'Existing projects: p' index list --project q
 shows '"item": {"name": "cup, large"}, "totals": {"count": 6}' sql 'SELECT * FROM orders' --json
+# A command that names no cluster takes the emulator of the clients' variable, even if another is newer.
+cd "$dir" || exit 1
+"$strata" emulator --datastore-port 0 --bigtable-port 0 --console-port 0 2>"$dir/newer.log" &
+newer=$!
+until grep -qs 'is now running' "$dir/newer.log"; do kill -0 "$newer" || exit 1; sleep 0.1; done
+STRATA_DIR='' DATASTORE_EMULATOR_HOST=$(sed -n 's/.*export DATASTORE_EMULATOR_HOST=//p' "$dir/log") shows 2024-05-01 get User/ada
+STRATA_DIR='' DATASTORE_EMULATOR_HOST='' BIGTABLE_EMULATOR_HOST='' refuses 'the newest of 2 emulators' get User/ada
+kill "$newer" && wait "$newer"
+newer=
 "$strata" delete Task/milk || fail delete
 "$strata" put Note/1 '{"text": "elsewhere"}' --project q --database other --namespace n || fail put
 # A half-filled database is never exported, and does not cost the others their export.
