@@ -34,6 +34,7 @@ static struct base_status line_append(struct cli_reader *reader, size_t *len)
                : BAD("it is longer than %d bytes, or a quote is not closed", CLI_LINE_BYTES_MAX);
 }
 
+/* iconv has checked the file, but it takes code points beyond those of Unicode. */
 struct base_status cli_encoding_check(struct base_bytes text)
 {
     return base_is_utf8(text)

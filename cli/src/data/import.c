@@ -196,15 +196,14 @@ static CH_WAITS struct base_status read_all(struct importing *im, bool checking)
 
     ch_sem_init(&im->commits, commits);
     im->checking = im->source.notes_losses = checking;
-    im->importer =
-        (struct qry_importer){ &t->run,
-                               t->selection,
-                               im->schema.scope,
-                               im,
-                               .store = checking ? check : commit,
-                               .batch = checking ? 1 : COMMIT_ENTITIES,
-                               .workers = checking ? 1 : commits + 1,
-                               .next = im->is_folder ? NULL : source_next };
+    im->importer = (struct qry_importer){ &t->run,
+                                          t->selection,
+                                          im->schema.scope,
+                                          im,
+                                          .store = checking ? check : commit,
+                                          .batch = checking ? 1 : COMMIT_ENTITIES,
+                                          .workers = checking ? 1 : commits + 1,
+                                          .next = im->is_folder ? NULL : source_next };
     t->progress = (struct cli_progress){ t->db.cli->env, checking ? "checking" : "importing" };
     t->run.total = t->run.done; /* as the check has counted */
     t->run.done = t->run.bytes = 0;
@@ -577,7 +576,8 @@ const struct cli_command cli_import_commands[] = {
           { "--date-order", CLI_CHOICE, "dmy|mdy",
             "Whether the day or the month comes first in a date such as 03/04/2026." },
           { "--encoding", CLI_TEXT, "NAME",
-            "The file's character encoding, by a name that iconv -l lists." },
+            "The encoding of a file without a byte order mark, by a name that iconv -l lists. The "
+            "default is UTF-8." },
           { "--separator", CLI_TEXT, "CHAR",
             "The character between columns, or the word tab. By default it is detected." },
           { "--header-line", CLI_NUMBER, "N", "The line that names the columns.", 1, INT32_MAX },

@@ -153,6 +153,8 @@ bool cli_index_is_xml(struct base_bytes text)
 
 struct base_status cli_index_read_xml(struct qry_index_list *list, struct base_bytes xml)
 {
+    if (xml.len >= 2 && memchr(xml.data, 0, 2)) /* Expat would guess that it is UTF-16. */
+        return BAD("line 1 is not in UTF-8, as it has a NUL byte; save the file as UTF-8");
     struct reading r = { XML_ParserCreate(NULL), list };
 
     BASE_ASSERT(r.parser && xml.len <= QRY_INDEX_FILE_MAX);

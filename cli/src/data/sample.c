@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/codec.h"
 #include "database.h"
 
 enum { FILE_MAX = 256 << 20, BATCH = 500, WRITERS = 4, PROPERTIES = 6 };
@@ -65,10 +66,9 @@ static CH_WAITS struct base_status store_batch(struct sample *s, size_t from, si
     qry_mutation **mutations = BASE_NEW_ARRAY(arena, qry_mutation *, count);
     for (size_t i = 0; i < count; i++) {
         const char *columns[COLUMNS];
-        if (!split(arena, s->lines[from + i], columns))
-            return BAD("line %zu does not have the %d columns of samples/cities.tsv; "
-                       "strata import takes other tables",
-                       from + i + 2, COLUMNS);
+        bool whole = split(arena, s->lines[from + i], columns);
+
+        BASE_ASSERT(whole); /* lines_check has seen it */
         mutations[i] = cli_upsert(arena, cli_entity_new(arena, PROPERTIES));
         BASE_TRY(city_fill(arena, columns, s->db.name_space, mutations[i]->upsert));
     }
@@ -220,10 +220,27 @@ static void cut_lines(struct sample *s, struct base_bytes text)
     }
 }
 
+/* A bad line must not leave the cities before it stored. */
+static struct base_status lines_check(struct sample *s)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        const char *columns[COLUMNS];
+
+        if (!base_is_utf8(s->lines[i]))
+            return BAD("line %zu is not in UTF-8; save the file as UTF-8", i + 2);
+        if (!split(&s->db.page, s->lines[i], columns))
+            return BAD("line %zu does not have the %d columns of samples/cities.tsv; "
+                       "strata import takes other tables",
+                       i + 2, COLUMNS);
+    }
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status run(struct sample *s, struct base_bytes text)
 {
     qry_entity *numbers;
     cut_lines(s, text);
+    BASE_TRY(lines_check(s));
     BASE_TRY(cli_db_aggregate(&s->db, "SELECT COUNT(*) FROM City", &numbers));
     int64_t there = numbers->n_properties ? numbers->properties[0]->value->integer_value : 0;
     if (there >= (int64_t)s->count)

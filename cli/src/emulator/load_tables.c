@@ -11,6 +11,7 @@
 
 #include "base/codec.h"
 #include "data/csv.h"
+#include "data/import/input.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 
 #define ADMIN(NAME)                                             \
@@ -206,18 +207,21 @@ static CH_WAITS struct base_status rows_read(struct rows *rows)
 struct base_status cli_rows_load(struct cli *cli, const cli_table_schema *table, const char *path,
                                  bool store, uint64_t *count)
 {
-    struct rows rows = { cli,
-                         { cli->env, NULL, name_of(cli, table), table->table, .adds = true },
-                         .reader = { fopen(path, "re") } };
+    struct rows rows = { cli, { cli->env, NULL, name_of(cli, table), table->table, .adds = true } };
+    struct base_status status =
+        cli_input_open(&(struct cli_input){ .path = path, .table = true }, &rows.reader.file);
 
-    if (!rows.reader.file)
-        return base_status_errno(errno, path);
+    if (base_failed(status)) {
+        if (rows.reader.file)
+            fclose(rows.reader.file);
+        return base_status_wrap(status, "%s", path);
+    }
+    rewind(rows.reader.file);
     if (store)
         rows.writer.client = tab_client_new(
             cli->env, &(struct tab_client_options){ .target = address_of(cli), .outside = true });
     rows.time_us = ch_wall_us(cli->env) / 1000 * 1000;
-    struct base_status status = rows_read(&rows);
-
+    status = rows_read(&rows);
     if (store)
         tab_client_free(rows.writer.client);
     fclose(rows.reader.file);

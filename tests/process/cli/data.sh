@@ -136,7 +136,7 @@ done <<EOF
 line 402: cell 3 has a value|a,b\n${good}Bern, old town,2
 line 402: it has only 1 of the 2|a,b\n${good}1
 line 402: a quote is not closed|a,b\n${good}"1,2\n3,4
-line 402: it is not in UTF-8|a,b\n${good}Z\xfcrich,Zürich
+line 402 is not in UTF-8|a,b\n${good}Z\xfcrich,Zürich
 line 2: text follows a closing quote|a,b\n"5" nail,2
 line 1: two columns|a,a\n1,2
 line 2: 2024/01 is not a key of kind Bad|__key__\n2024/01
@@ -144,6 +144,12 @@ line 2: 2024/01 is not a key of kind Bad|__key__\n2024/01
 the file is empty|
 EOF
 shows '0 results in' gql 'SELECT * FROM Bad'
+iconv -t UTF-16LE "$dir/indexes.xml" >"$dir/wide.xml"
+refuses 'line 1 is not in UTF-8' index load "$dir/wide.xml"
+table western.yaml 'indexes:\n- kind: Caf\xe9s'
+refuses 'line 2: incomplete UTF-8' index load "$dir/western.yaml"
+table western.tsv 'header\n1\tZ\xfcrich\tCH\t25\t1\t47\t8\tPPL'
+refuses 'line 2 is not in UTF-8' sample "$dir/western.tsv"
 # The flags of `up` count for a cell that runs, as soon as the command returns. Without them it keeps its settings.
 shows 'POST /reset deletes' up --enforce-indexes --allow-reset
 refuses 'index' gql "SELECT * FROM City WHERE tags = 'old' ORDER BY lat"

@@ -30,7 +30,7 @@ __key__\tname\tsize\told\r \r1\tZürich\t1 234,5\tTrue\r2\tBern\t10\tfalse\r
 __key__ , name, size, old\n1, Zürich , 1234.5, true\n2, Bern, 1e1, false \n
 __key__|name|size|old\n1|Zürich|1'234.5|true\n2|Bern|10|false
 "__key__","name","size","old"\n"1","Zürich","1,234.50","true"\n"2","Bern","10","false"
-__key__;name;size;old\n1;Z\xfcrich;1.234,5;true\n2;Bern;10;false
+__key__;name;size;old\n1;Zürich;1.234,5;true\n2;Bern;10;false
 Towns\n$clean
 Towns,,,\n,,,\n$clean
 Towns, as of May\n\n$clean
@@ -38,8 +38,15 @@ Towns, as of May\n\n$clean
 EOF
 shows '2 results' gql 'SELECT * FROM T1 WHERE size > 5.0'
 put towns.csv "$clean"
-for encoding in UTF-16 UTF-16LE UTF-16BE UTF-32; do iconv -t $encoding -f UTF-8 towns.csv >towns.txt && same towns.txt; done
-iconv -f UTF-8 -t MACINTOSH towns.csv >mac.csv && same mac.csv --encoding macintosh
+# Only a byte order mark or --encoding tells an encoding. The mark wins.
+for encoding in UTF-16 UTF-32; do iconv -t $encoding -f UTF-8 towns.csv >towns.txt && same towns.txt; done
+same towns.txt --encoding latin1
+same <(printf '\xef\xbb\xbf'; cat towns.csv) --encoding latin1
+for encoding in UTF-16LE UTF-16BE UTF-32BE WINDOWS-1252 macintosh; do
+  iconv -t $encoding -f UTF-8 towns.csv >towns.txt
+  refuses 'with --encoding' import towns.txt --kind Bad
+  same towns.txt --encoding $encoding
+done
 gzip -k towns.csv && same towns.csv.gz
 same - <towns.csv.gz
 same <(cat towns.csv)
@@ -49,7 +56,7 @@ same <(cat towns.csv.gz; head -c 40000 /dev/zero)
 for rest in 'cat towns.csv' 'tail -c +2 towns.csv.gz' 'head -c 40000 /dev/zero; cat towns.csv.gz' 'head -c 1 towns.csv.gz'; do
   refuses 'its gzip data is followed by' import <(cat towns.csv.gz; eval "$rest") --kind Bad
 done
-same <(iconv -f UTF-8 -t WINDOWS-1252 towns.csv | gzip)
+same <(iconv -f UTF-8 -t WINDOWS-1252 towns.csv | gzip) --encoding WINDOWS-1252
 put odd.csv '1,2,3,4,5\nID:name:size:old\n1:Zürich:1234.5:true\n2:Bern:10:false'
 same odd.csv --header-line 2 --separator : --key id
 one='{"id": 1, "name": "Zürich", "size": 1234.5, "old": true}' two='{"id": 2, "name": "Bern",\n"size": 10, "old": false}'
@@ -172,9 +179,14 @@ done <<EOF
 line 2102: cell 3 has a value|bad.csv|a,b\n${good}Bern, old town,2
 line 2102: it has only 1 of the 2|bad.csv|a,b\n${good}1
 line 2102: a quote is not closed|bad.csv|a,b\n${good}"1,2\n3,4
-line 2103: it is not in UTF-8|bad.csv|a,b\n${good}Zürich,1\nZ\xfcrich,2
+line 2103 is not in UTF-8|bad.csv|a,b\n${good}Zürich,1\nZ\xfcrich,2
 line 2102: column a: "x": it is not of the type integer|bad.csv|a,b\n${good}x,2|--types a:integer
-line 2: it is not in UTF-8|bad.csv|a\n\xcc\xee\xf1\xea\xe2\xe0
+line 2 is not in UTF-8|bad.csv|a\n\xcc\xee\xf1\xea\xe2\xe0
+line 2102 is not in UTF-8; name the file's encoding with --encoding|bad.csv|a,b\n${good}\xa3\xf3d\x9f,2
+line 3 is not in UTF-8|bad.json|{\n"a":\n"Z\xfcrich"}
+line 2: it is not in UTF-8|bad.csv|a\n\xf4\x90\x80\x80
+line 1 is not in UTF-8, as it has a NUL byte|bad.csv|a\x00\n\x00b\x00
+line 1 is not in UTF-8, as it has a NUL byte|bad.csv|\x30\x04\n\x00\x31\x04
 line 2 is not in UTF-16|bad.csv|\xff\xfea\x00\n\x00b
 line 2: text follows a closing quote|bad.csv|a,b\n"5" nail,2
 line 2: cell 2 has a value|bad.csv|name\nSmith, John\nDoe, Jane

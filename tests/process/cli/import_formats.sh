@@ -19,6 +19,7 @@ cat >schema.json <<'EOF'
  {"name": "r", "type": "RECORD", "mode": "REPEATED", "fields": [{"name": "n", "type": "INT64"}, {"name": "d", "type": "BIGNUMERIC"}]}]
 EOF
 echo "{\"id\": \"p:d.t\", \"schema\": {\"fields\": $(cat schema.json)}}" | iconv -t UTF-16 >table.json
+refuses 'line 2 is not in UTF-8; save' import - --kind Bad --schema <(printf '[\n{"name": "Z\xfcrich", "type": "STRING"}]')
 
 # A row is: the file, the flags, what the command says, and all entities. K stands for the row's kind.
 n=0

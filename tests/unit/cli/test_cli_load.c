@@ -335,6 +335,7 @@ Test(check, rows_must_fit_their_table)
 {
     put("init/bigtable.yaml", SCHEMA);
     has(with("t.csv", ",cf,,n\n,a,b,c\nk,1,,-5\n"), "good");
+    has(with("t.csv", ",cf\n,a\nk,Z\xfcrich\n"), "t.csv: line 3 is not in UTF-8; save the file");
     has(with("t.csv", "key,a\nk,1\n"), "init/t.csv, line 1: rows of a table follow");
     has(with("t.csv", ",cg\n,a\n"), "line 1: the table has no family \"cg\"");
     has(with("t.csv", ",n\n,a\nk,1.5\n"), "line 3: the family n takes 64-bit integers");

@@ -11,26 +11,21 @@
 #include <unistd.h>
 #include <zlib.h>
 
-#include "base/codec.h"
 #include "base/heap.h"
 #include "chassis/fiber.h"
 #include "data/csv.h"
 #include "foreign.h"
 
+#define UTF_8 "UTF-8"
 #define SPOOL "a temporary file; TMPDIR names their directory"
-#define WESTERN "WINDOWS-1252"
 
-enum {
-    CHUNK = 16 << 10,
-    POLL_MS = 100,
-    WESTERN_RUN_MAX = 3 /* Western words have no more letters beyond ASCII in a row */
-};
+enum { CHUNK = 16 << 10, POLL_MS = 100 };
 
 /* One pass over a file, in which each chunk is read, unpacked, recoded, examined and spooled. */
 struct pass {
     int from;
     FILE *to; /* NULL: the file serves as it is */
-    bool table;
+    const struct cli_input *input;
     z_stream zip; /* its input is what is left of `raw`, also if the file is not packed */
     bool packed, member_ended, ended;
     uint8_t raw[CHUNK];
@@ -40,10 +35,6 @@ struct pass {
     size_t length, depth;
     bool in_string, escaped;
     uint8_t last;
-    /* The bytes beyond ASCII that have come in a row. */
-    uint8_t run[WESTERN_RUN_MAX];
-    size_t run_len;
-    bool western, not_western;
 };
 
 struct base_status cli_import_pause(void)
@@ -166,7 +157,7 @@ static void line_follow(struct pass *pass, uint8_t c)
     } else if (pass->in_string) {
         pass->in_string = pass->escaped || c != '"';
         pass->escaped = !pass->escaped && c == '\\';
-    } else if (!pass->table) {
+    } else if (!pass->input->table) {
         pass->in_string = c == '"';
         pass->depth += c == '{';
         if (c == '}' && pass->depth > 0 && --pass->depth == 0)
@@ -175,28 +166,11 @@ static void line_follow(struct pass *pass, uint8_t c)
     pass->last = c;
 }
 
-/* Finds whether the text beyond ASCII looks like Windows-1252, and none of it like UTF-8. Any other
- * file is read as UTF-8, so that its reader names the first line that is not. */
-static void western_follow(struct pass *pass, uint8_t c)
-{
-    size_t len = pass->run_len;
-
-    if (c >= 0x80 ? len == WESTERN_RUN_MAX : len > 0 && base_is_utf8(base_bytes(pass->run, len)))
-        pass->not_western = true;
-    else if (c >= 0x80)
-        pass->run[len] = c;
-    pass->run_len = c >= 0x80 ? len + 1 : 0;
-    pass->western |= c >= 0x80;
-}
-
 /* The readers have the exact limit. This one is a chunk more, for what is between JSON objects. */
 static CH_WAITS struct base_status text_take(struct pass *pass, const char *text, size_t len)
 {
-    for (size_t i = 0; i < len; i++) {
+    for (size_t i = 0; i < len; i++)
         line_follow(pass, (uint8_t)text[i]);
-        if (!pass->not_western)
-            western_follow(pass, (uint8_t)text[i]);
-    }
     if (pass->length > CLI_LINE_BYTES_MAX + CHUNK)
         return BAD("line %" PRIu64 ": %s longer than %d bytes", pass->line,
                    pass->depth ? "an object is" : "it is", CLI_LINE_BYTES_MAX);
@@ -205,19 +179,15 @@ static CH_WAITS struct base_status text_take(struct pass *pass, const char *text
     return cli_import_pause();
 }
 
-/* `left`: the bytes that have been read already. */
-static CH_WAITS struct base_status text_copy(struct pass *pass, size_t left)
+static struct base_status encoding_refuse(const struct pass *pass, const char *encoding)
 {
-    while (left > 0) {
-        BASE_TRY(text_take(pass, pass->bytes, left));
-        left = 0;
-        BASE_TRY(bytes_fill(pass, &left));
-    }
-    if (!pass->not_western)
-        western_follow(pass, '\n');
-    return BASE_STATUS_OK;
+    return BAD("line %" PRIu64 " is not in %s; %s", pass->line, encoding,
+               pass->input->has_flag ? "name the file's encoding with --encoding, such as "
+                                       "WINDOWS-1252 or UTF-16LE, or save the file as UTF-8"
+                                     : "save the file as UTF-8");
 }
 
+/* `left`: the bytes that have been read already. */
 static CH_WAITS struct base_status text_convert(struct pass *pass, size_t left, iconv_t codec,
                                                 const char *encoding)
 {
@@ -231,8 +201,7 @@ static CH_WAITS struct base_status text_convert(struct pass *pass, size_t left, 
         if (done)
             return BASE_STATUS_OK;
         if (at == pass->bytes)
-            return BAD("line %" PRIu64 " is not in %s: --encoding names another encoding",
-                       pass->line, encoding);
+            return encoding_refuse(pass, encoding);
         memmove(pass->bytes, at, left);
         BASE_TRY(bytes_fill(pass, &left));
     }
@@ -244,15 +213,14 @@ static CH_WAITS struct base_status recode(struct pass *pass, size_t left, const 
 
     if ((intptr_t)codec == -1)
         return BAD("the encoding %s is not known; iconv -l lists the names", encoding);
-    pass->not_western = true;
     struct base_status status = text_convert(pass, left, codec, encoding);
 
     iconv_close(codec);
     return status;
 }
 
-/* By the byte order mark, or else by the zero byte of a first character in ASCII. */
-static const char *wide_encoding(struct base_bytes head)
+/* The encoding that a byte order mark names. NULL: the file has none. */
+static const char *marked_encoding(struct base_bytes head)
 {
     if (base_bytes_starts_with(head, BASE_BYTES_LIT("\xff\xfe\0\0")) ||
         base_bytes_starts_with(head, BASE_BYTES_LIT("\0\0\xfe\xff")))
@@ -260,14 +228,24 @@ static const char *wide_encoding(struct base_bytes head)
     if (base_bytes_starts_with(head, BASE_BYTES_LIT("\xff\xfe")) ||
         base_bytes_starts_with(head, BASE_BYTES_LIT("\xfe\xff")))
         return "UTF-16";
-    if (head.len < 2 || !head.data[0] == !head.data[1])
-        return NULL;
-    return head.data[0] ? "UTF-16LE" : "UTF-16BE";
+    return base_bytes_starts_with(head, BASE_BYTES_LIT("\xef\xbb\xbf")) ? UTF_8 : NULL;
 }
 
-/* ---- passes ---- */
+/* UTF-16 and UTF-32 without a mark may be valid as UTF-8, and would be stored with NUL bytes between
+ * their letters. They have one beside their first line break, at the latest. Later lines may have
+ * NUL bytes as UTF-8, because a CSV export writes those of a value. */
+static bool first_line_has_nul(struct base_bytes head)
+{
+    size_t end = 0;
 
-static CH_WAITS struct base_status pass_run(struct pass *pass, bool seekable, const char *encoding)
+    while (end < head.len && head.data[end] != '\n' && head.data[end] != '\r')
+        end++;
+    return memchr(head.data, 0, MIN(end + 2, head.len));
+}
+
+/* ---- the pass ---- */
+
+static CH_WAITS struct base_status pass_run(struct pass *pass, bool seekable)
 {
     size_t len = 0;
 
@@ -281,46 +259,38 @@ static CH_WAITS struct base_status pass_run(struct pass *pass, bool seekable, co
     struct base_bytes head = base_bytes(pass->bytes, len);
 
     BASE_TRY(cli_foreign_check(head));
-    encoding = encoding ? encoding : wide_encoding(head);
-    if (!seekable || pass->packed || encoding)
+    const char *named = marked_encoding(head) ?: pass->input->encoding, *encoding = named ?: UTF_8;
+
+    if (!named && first_line_has_nul(head))
+        return encoding_refuse(pass, UTF_8 ", as it has a NUL byte");
+    if (!seekable || pass->packed || strcmp(encoding, UTF_8) != 0)
         BASE_TRY(cli_spool_open(&pass->to));
-    BASE_TRY(encoding ? recode(pass, len, encoding) : text_copy(pass, len));
+    BASE_TRY(recode(pass, len, encoding));
     return pass->to ? cli_spool_rewind(pass->to) : BASE_STATUS_OK;
 }
 
-/* Replaces *file by a temporary file with its text, unless it can be read again as it is. */
-static CH_WAITS struct base_status file_pass(FILE **file, bool seekable, const char *encoding,
-                                             bool table, bool *western)
+struct base_status cli_input_open(const struct cli_input *input, FILE **file)
 {
+    bool standard = strcmp(input->path, "-") == 0;
+    struct stat about;
+
+    // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): fdopen refuses -1 with EBADF.
+    *file = standard ? fdopen(dup(STDIN_FILENO), "r") : fopen(input->path, "re");
+    if (!*file || fstat(fileno(*file), &about) != 0)
+        return base_status_errno(errno, "open");
     struct pass *pass = base_calloc(1, sizeof(*pass));
 
     pass->from = fileno(*file);
-    pass->table = table;
+    pass->input = input;
     pass->line = 1;
-    struct base_status status = pass_run(pass, seekable, encoding);
+    struct base_status status = pass_run(pass, !standard && S_ISREG(about.st_mode));
 
-    *western = pass->western && !pass->not_western;
     if (pass->packed)
         inflateEnd(&pass->zip);
-    if (pass->to) {
+    if (pass->to) { /* the temporary file takes the place of one that cannot be read as it is */
         fclose(*file);
         *file = pass->to;
     }
     free(pass);
     return status;
-}
-
-struct base_status cli_input_open(const char *path, const char *encoding, bool table, FILE **file,
-                                  bool *guessed)
-{
-    bool standard = strcmp(path, "-") == 0, again;
-    struct stat about;
-
-    *guessed = false;
-    // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): fdopen refuses -1 with EBADF.
-    *file = standard ? fdopen(dup(STDIN_FILENO), "r") : fopen(path, "re");
-    if (!*file || fstat(fileno(*file), &about) != 0)
-        return base_status_errno(errno, "open");
-    BASE_TRY(file_pass(file, !standard && S_ISREG(about.st_mode), encoding, table, guessed));
-    return *guessed ? file_pass(file, true, WESTERN, table, &again) : BASE_STATUS_OK;
 }

@@ -4,15 +4,21 @@
 
 #include "data/entity.h"
 
-/* Opens `path`, or standard input for "-". What comes from a pipe, is compressed with gzip or has
- * another encoding is spooled to disk. `encoding` is a name that iconv knows, or NULL to detect it.
- * *guessed: the text was taken for Windows-1252. The caller closes *file, even after a failure,
- * unless it is NULL. It may stand at any position.
+struct cli_input {
+    const char *path;     /* "-" is standard input. */
+    const char *encoding; /* A name that iconv knows, or NULL for UTF-8. A byte order mark wins. */
+    bool has_flag;        /* --encoding is for this file, so an error advises it. */
+    bool table;           /* The file is known to be a table. */
+};
+
+/* Opens a file, and reads it through. INVALID_ARGUMENT names the first line that is not in its
+ * encoding. What comes from a pipe, is compressed with gzip or is not UTF-8 is spooled to disk. The
+ * caller closes *file, even after a failure, unless it is NULL. It may stand at any position.
  *
  * It stops at a line far beyond CLI_LINE_BYTES_MAX, so that the rest is not read or unpacked in
- * vain. Unless the file is known to be a `table`, each JSON object in a line counts alone. */
-struct base_status cli_input_open(const char *path, const char *encoding, bool table, FILE **file,
-                                  bool *guessed) CH_WAITS BASE_MUST_CHECK;
+ * vain. Unless the file is a `table`, each JSON object in a line counts alone. */
+struct base_status cli_input_open(const struct cli_input *input,
+                                  FILE **file) CH_WAITS BASE_MUST_CHECK;
 
 /* Makes a file without a name in $TMPDIR, else in /var/tmp or /tmp. */
 struct base_status cli_spool_open(FILE **file) BASE_MUST_CHECK;

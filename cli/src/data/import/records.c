@@ -200,8 +200,7 @@ struct base_status cli_json_file_read(const char *path, struct base_arena *arena
                                       qry_array *objects, bool *is_array)
 {
     struct cli_reader reader = { 0 };
-    bool guessed;
-    struct base_status status = cli_input_open(path, NULL, false, &reader.file, &guessed);
+    struct base_status status = cli_input_open(&(struct cli_input){ .path = path }, &reader.file);
 
     *objects = (qry_array)GOOGLE__DATASTORE__V1__ARRAY_VALUE__INIT;
     if (!base_failed(status))

@@ -35,26 +35,19 @@ uint64_t cli_source_position(const struct cli_source *source)
 
 /* ---- parts ---- */
 
-void cli_encoding_note(const struct cli_source *source)
-{
-    if (source->guessed)
-        cli_schema_note(source->schema,
-                        "%s is not in UTF-8, and is read as Windows-1252; --encoding names another "
-                        "encoding",
-                        source->parts->count > 1 ? "one of the files" : "the file");
-}
-
 /* A single part is opened only once, because it may be a pipe. The reader keeps its file until the
  * next is ready, because another fiber may show the progress meanwhile. */
 struct base_status cli_part_open(struct cli_source *source, struct cli_part *part)
 {
+    struct cli_input input = { .path = part->path,
+                               .encoding = source->schema->flags->encoding,
+                               .has_flag = true,
+                               .table = source->format == CLI_FORMAT_TABLE };
     FILE *file;
-    bool guessed;
 
     if (source->part == part && source->is_open)
         return BASE_STATUS_OK;
-    struct base_status status = cli_input_open(part->path, source->schema->flags->encoding,
-                                               source->format == CLI_FORMAT_TABLE, &file, &guessed);
+    struct base_status status = cli_input_open(&input, &file);
 
     source->part = part;
     source->reader.line = source->size = 0;
@@ -66,10 +59,6 @@ struct base_status cli_part_open(struct cli_source *source, struct cli_part *par
     source->size = fseeko(file, 0, SEEK_END) == 0 ? (uint64_t)ftello(file) : 0;
     if (source->parts->count == 1)
         source->parts->bytes = part->bytes = source->size;
-    if (guessed && !source->guessed) {
-        source->guessed = true;
-        cli_encoding_note(source);
-    }
     return BASE_STATUS_OK;
 }
 

@@ -457,11 +457,9 @@ struct base_status cli_source_translate(struct cli_source *source)
                                    .part = source->part,
                                    .is_open = source->is_open,
                                    .reader = source->reader,
-                                   .guessed = source->guessed,
                                    .size = source->size,
                                    .translator = { .dialect = source->sign,
                                                    .date_order = source->translator.date_order } };
-    cli_encoding_note(source);
     cli_schema_note(
         source->schema, "the file is read as %s, because it cannot be imported as plain JSON",
         source->translator.dialect == CLI_MONGODB ? "MongoDB's Extended JSON" : "DynamoDB JSON");

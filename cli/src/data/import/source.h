@@ -17,7 +17,6 @@ struct cli_source {
     struct cli_part *part; /* that the reader has open; parts are opened anew in each reading */
     bool is_open;
     struct cli_reader reader;
-    bool guessed;    /* the encoding of some part */
     uint64_t size;   /* bytes of the part's text */
     uint64_t record; /* how many of the part have been read */
     enum cli_json_state json;
@@ -66,7 +65,6 @@ struct base_status cli_part_open(struct cli_source *source,
                                  struct cli_part *part) CH_WAITS BASE_MUST_CHECK;
 /* Call it at the end of a part. *more: a further one has begun. */
 struct base_status cli_part_turn(struct cli_source *source, bool *more) CH_WAITS BASE_MUST_CHECK;
-void cli_encoding_note(const struct cli_source *source);
 
 /* ---- header.c ---- */
 
