@@ -88,6 +88,11 @@ id,Town\n1,Bern|--key id --schema id,name|if it is the header, give --header-lin
 id,a,b,c\n1,x,01,y|--key id --omit C --rename a:b,b:a --types b:integer --unindexed a|b text, unindexed 1|{"key": "K/1", "b": "x", "a": 1}
 {"id":1,"__key__":"A/1","o":[{"a":1e-999,"b":1.10,"c":2}]}|--key id --omit o.a --rename __key__:old,o.c:o.d --types o.b:text|imported 1|{"key": "K/1", "old": "A/1", "o": [{"b": "1.10", "d": 2}]}
 1,2,3,4,5|--key id --schema id:integer,ab:integer,B,a:float,AB_c|imported 1|{"key": "K/1", "ab": 2, "B": "3", "a": 4.0, "AB_c": "5"}
+{"id":1,"zip":"a","R":[{"N":1}]}{"ID":2,"Zip":"b","r":[{"n":2}]}|--key Id --schema schema.json|zip text 2|{"key": "K/1", "zip": "a", "r": [{"n": 1}]} {"key": "K/2", "zip": "b", "r": [{"n": 2}]}
+{"id":1,"zip":"a","more":1,"r":[{"n":1,"d":1}]}{"id":2,"Zip":"b","More":1,"R":[{"N":2,"D":1}]}|--key id --schema schema.json --omit ZIP,MORE,R.D|imported 2|{"key": "K/1", "r": [{"n": 1}]} {"key": "K/2", "r": [{"n": 2}]}
+{"id":1,"zip":"a","r":[{"n":1}]}{"id":2,"Zip":"b","R":[{"N":2}]}|--key id --schema schema.json --rename Zip:Code,R.N:R.M|imported 2|{"key": "K/1", "Code": "a", "r": [{"M": 1}]} {"key": "K/2", "Code": "b", "r": [{"M": 2}]}
+{"id":1,"J":{"a":1,"A":2}}|--key id --schema schema.json --omit J.a|imported 1|{"key": "K/1", "j": {"A": 2}}
+1,a|--key id --schema schema.json --columns ID,ZIP|imported 1|{"key": "K/1", "zip": "a"}
 1,33217|--key id --schema id:integer,d:date|in column d, a value is no date|{"key": "K/1", "d": "33217"}
 1, Bern|--key id --schema id:integer,s|such spaces stay|{"key": "K/1", "s": " Bern"}
 Nr,Nr\n1,a|--columns id,x --header-line 1 --key id|imported 1|{"key": "K/1", "x": "a"}
@@ -116,6 +121,10 @@ incremental export|bad.json|{"Metadata":{"WriteTimestampMicros":{"N":"1"}},"Keys
 line 3: the column of --parent has no value|bad.csv|a,b\n1,2\n,3|--kind B --parent P:a
 --parent takes KIND:COLUMN|bad.csv|a\n1|--kind B --parent a
 column r: x: the schema has no such field|bad.json|{"r":[{"x":1}]}|--kind B --schema schema.json
+two members are the field zip|bad.json|{"zip":"a","Zip":"b"}|--kind B --schema schema.json
+column r: two members are the field n|bad.json|{"r":[{"N":1,"n":1}]}|--kind B --schema schema.json
+two columns are named "zip"|bad.csv|a,b|--kind B --schema schema.json --columns zip,ZIP
+twice, because names ignore letter case|bad.csv|a,b|--kind B --schema zip,ZIP
 column id: true does not have the type|bad.json|{"id":true}|--kind B --schema schema.json
 the schema bad.json: a table or record has no array|bad.json|{"id":1}|--kind B --schema bad.json
 --from bigquery needs --schema|bad.json|{}|--kind B --from bigquery

@@ -86,10 +86,11 @@ struct cli_schema {
     const struct cli_import_flags *flags;
     const char *name_space;
     const struct cli_parts *parts;
-    struct qry_scope scope; /* The entities go into this project and database. */
-    char separator;         /* 0 in a JSON file, and in a table with a schema */
-    bool is_export;         /* set before the decision */
-    bool some_bare;         /* if not, quotes say nothing about a cell's type */
+    struct qry_scope scope;                   /* The entities go into this project and database. */
+    const struct cli_bigquery_fields *fields; /* Those of --schema, or NULL. */
+    char separator;                           /* 0 in a JSON file, and in a table with a schema */
+    bool is_export;                           /* set before the decision */
+    bool some_bare;                           /* if not, quotes say nothing about a cell's type */
     bool has_labels, quoted_header;
     bool from_r;       /* as its header shows; quotes then mean text, and no number has thousands */
     bool translated;   /* from another database's JSON */
@@ -113,6 +114,8 @@ void cli_schema_note_add(struct cli_schema *schema, const char *note);
 
 /* ---- names.c ---- */
 
+/* With --schema, the name as that spells it. Otherwise the name itself. */
+struct base_bytes cli_name_spelled(const struct cli_schema *schema, struct base_bytes name);
 /* Finds or adds a column. It fails for a name that is too long, or past CLI_COLUMNS_MAX. */
 struct base_status cli_schema_column(struct cli_schema *schema, struct base_bytes name,
                                      struct cli_column **column) BASE_MUST_CHECK;

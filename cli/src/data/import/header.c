@@ -273,6 +273,7 @@ static struct base_status names_read(struct cli_source *source)
 
         if (name.len == 0)
             continue;
+        name = cli_name_spelled(schema, name);
         BASE_TRY(cli_schema_column(
             schema, cli_is_word(name, CLI_KEY_COLUMN) ? BASE_BYTES_LIT(CLI_KEY_COLUMN) : name,
             &source->header[at]));

@@ -2,6 +2,7 @@
 #include "base/codec.h"
 #include "columns.h"
 #include "common/origin.h"
+#include "dialect/dialect.h"
 
 enum { SLOTS = 2 * CLI_COLUMNS_MAX };
 
@@ -23,6 +24,11 @@ static char *list_copy(const struct cli_schema *schema, const char *list)
 }
 
 /* ---- finding ---- */
+
+struct base_bytes cli_name_spelled(const struct cli_schema *schema, struct base_bytes name)
+{
+    return schema->fields ? cli_bigquery_name_spell(schema->fields, schema->arena, name) : name;
+}
 
 /* The slot that has the name, or else the empty one for it. */
 static struct cli_column **slot_of(struct cli_schema *schema, struct cli_column_set *set,
@@ -46,8 +52,11 @@ static struct cli_column *column_add(struct cli_schema *schema, struct cli_colum
     column->is_inner = set == &schema->inner;
     column->spelling.name_space = schema->name_space;
     /* JSON is read once before the flags are applied, and this column may be one that fails. */
-    for (char *list = column->is_inner ? NULL : list_copy(schema, schema->flags->omit); list;)
-        column->omitted |= base_bytes_eq_str(name, item_take(&list));
+    for (char *list = column->is_inner ? NULL : list_copy(schema, schema->flags->omit); list;) {
+        const char *item = item_take(&list);
+
+        column->omitted |= schema->fields ? cli_is_word(name, item) : base_bytes_eq_str(name, item);
+    }
     BASE_GROW(schema->arena, set->columns, set->count);
     return set->columns[set->count++] = column;
 }
@@ -101,7 +110,8 @@ struct base_status cli_schema_find(struct cli_schema *schema, const char *flag,
     }
     if (trimmed)
         *column = trimmed;
-    return trimmed || alike == 1
+    /* With a schema, columns are alike only if it lacks them, and then all must be omitted. */
+    return trimmed || alike == 1 || (alike > 1 && schema->fields)
                ? BASE_STATUS_OK
                : BAD("%s: there is no column \"%s\"", flag, cli_cell_shown(schema->arena, name));
 }
@@ -116,7 +126,7 @@ static struct base_status declared_find(struct cli_schema *schema, const char *f
 
     if (!base_failed(status) || !memchr(name.data, '.', name.len))
         return status;
-    *column = cli_schema_inner(schema, cli_trimmed(name), true);
+    *column = cli_schema_inner(schema, cli_name_spelled(schema, cli_trimmed(name)), true);
     if (!*column)
         return status;
     base_status_free(&status);
@@ -165,7 +175,8 @@ static struct base_status rename_declare(struct cli_schema *schema, const char *
     struct base_bytes path = base_bytes(column->name.data, path_length(column));
 
     column->new_name = colon + 1;
-    column->new_name += base_bytes_starts_with(base_bytes_str(colon + 1), path) ? path.len : 0;
+    if (base_bytes_starts_with(cli_name_spelled(schema, base_bytes_str(colon + 1)), path))
+        column->new_name += path.len;
     if (cli_name_is_reserved(base_bytes_str(column->new_name)))
         return BAD("--rename: Datastore reserves the name %s; --key names a column of keys",
                    column->new_name);

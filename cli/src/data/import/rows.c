@@ -195,6 +195,8 @@ static struct base_status json_row(struct cli_source *source, struct base_arena 
         source->sign = sign == CLI_PLAIN ? source->sign : sign;
     }
     BASE_TRY(cli_dialect_parse(translator->dialect, arena, &text, &object));
+    if (translator->dialect == CLI_BIGQUERY)
+        BASE_TRY(cli_bigquery_members_spell(&translator->fields, arena, object));
     bool typed = has_types(source, text);
 
     if (typed)

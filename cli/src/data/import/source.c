@@ -419,9 +419,11 @@ static CH_WAITS struct base_status first_reading(struct cli_source *source,
                        : "--no-header and --columns are for tables, but this file is JSON");
     translator->dialect = dialect_of(source);
     translator->date_order = cli_date_order_named(flags->date_order);
-    if (flags->schema)
+    if (flags->schema) {
         BASE_TRY(
             cli_bigquery_schema_read(flags->schema, source->schema->arena, &translator->fields));
+        source->schema->fields = &translator->fields;
+    }
     if (source->format == CLI_FORMAT_TABLE)
         cli_layout_find(source);
     else

@@ -139,25 +139,29 @@ static struct base_status inline_parse(const char *text, struct base_arena *aren
     return BASE_STATUS_OK;
 }
 
-/* Of two fields with one name, the earlier comes first. */
 static int by_name(const void *a, const void *b)
 {
     const struct cli_bigquery_field *x = *(const struct cli_bigquery_field *const *)a,
                                     *y = *(const struct cli_bigquery_field *const *)b;
 
-    return strcasecmp(x->name, y->name) ?: (x > y) - (x < y);
+    return strcasecmp(x->name, y->name);
 }
 
-static void fields_sort(struct base_arena *arena, struct cli_bigquery_fields *fields)
+static struct base_status fields_sort(struct base_arena *arena, struct cli_bigquery_fields *fields)
 {
     if (fields->count == 0)
-        return;
+        return BASE_STATUS_OK;
     fields->by_name = BASE_NEW_ARRAY(arena, const struct cli_bigquery_field *, fields->count);
     for (size_t i = 0; i < fields->count; i++) {
         fields->by_name[i] = &fields->items[i];
-        fields_sort(arena, &fields->items[i].fields);
+        BASE_TRY(fields_sort(arena, &fields->items[i].fields));
     }
     qsort((void *)fields->by_name, fields->count, sizeof(*fields->by_name), by_name);
+    for (size_t i = 1; i < fields->count; i++)
+        if (strcasecmp(fields->by_name[i - 1]->name, fields->by_name[i]->name) == 0)
+            return BAD("it has the field %s twice, because names ignore letter case; rename one",
+                       cli_cell_shown(arena, base_bytes_str(fields->by_name[i]->name)));
+    return BASE_STATUS_OK;
 }
 
 struct base_status cli_bigquery_schema_read(const char *path, struct base_arena *arena,
@@ -168,8 +172,7 @@ struct base_status cli_bigquery_schema_read(const char *path, struct base_arena 
     BASE_TRY(base_status_wrap(is_inline ? inline_parse(path, arena, fields)
                                         : file_parse(path, arena, fields),
                               "the schema %s", path));
-    fields_sort(arena, fields);
-    return BASE_STATUS_OK;
+    return base_status_wrap(fields_sort(arena, fields), "the schema %s", path);
 }
 
 /* The search ends at the first field that begins with the name, which is the shortest of those. */
@@ -192,7 +195,49 @@ const char *cli_bigquery_field_name(const struct cli_bigquery_fields *fields, si
     return fields->items[at].name;
 }
 
+struct base_bytes cli_bigquery_name_spell(const struct cli_bigquery_fields *fields,
+                                          struct base_arena *arena, struct base_bytes name)
+{
+    size_t at = cli_bigquery_field_find(fields, name);
+
+    if (at < fields->count)
+        return base_bytes_str(fields->items[at].name);
+    const uint8_t *point = name.len > 0 ? memchr(name.data, '.', name.len) : NULL;
+
+    if (!point)
+        return name;
+    size_t outer_len = (size_t)(point - name.data);
+
+    at = cli_bigquery_field_find(fields, base_bytes(name.data, outer_len));
+    if (at == fields->count)
+        return name;
+    struct base_bytes inner = cli_bigquery_name_spell(
+        &fields->items[at].fields, arena, base_bytes(point + 1, name.len - outer_len - 1));
+
+    return base_bytes_str(
+        base_arena_printf(arena, "%s.%.*s", fields->items[at].name, BASE_FMT(inner)));
+}
+
 /* ---- the rows ---- */
+
+struct base_status cli_bigquery_members_spell(const struct cli_bigquery_fields *fields,
+                                              struct base_arena *arena, qry_entity *object)
+{
+    bool *seen = BASE_NEW_ARRAY(arena, bool, fields->count + 1);
+
+    for (size_t i = 0; i < object->n_properties; i++) {
+        size_t at = cli_bigquery_field_find(fields, ch_bytes_of(object->properties[i]->key));
+
+        if (at == fields->count)
+            continue; /* it is omitted, or its translation fails */
+        if (seen[at])
+            return BAD("two members are the field %s, because names ignore letter case; remove one",
+                       cli_cell_shown(arena, base_bytes_str(fields->items[at].name)));
+        seen[at] = true;
+        object->properties[i]->key = ch_data_str(fields->items[at].name);
+    }
+    return BASE_STATUS_OK;
+}
 
 static struct base_status field_get(const struct cli_bigquery_fields *fields,
                                     struct base_bytes name, const struct cli_bigquery_field **field)
@@ -285,6 +330,7 @@ static struct base_status one_translate(struct cli_translation *t,
         t->changes |= CLI_NO_DATE;
     t->changes |= field->decimal && type != CLI_AS_NONE ? CLI_DECIMAL : 0;
     if (field->type == CLI_AS_JSON && cli_is_object(*value)) {
+        BASE_TRY(cli_bigquery_members_spell(&field->fields, t->arena, (*value)->entity_value));
         for (size_t i = 0; i < (*value)->entity_value->n_properties; i++) {
             qry_property *inner = (*value)->entity_value->properties[i];
             struct base_bytes name = ch_bytes_of(inner->key);

@@ -34,6 +34,15 @@ struct base_status cli_bigquery_schema_read(const char *path, struct base_arena 
 /* The position of the field that has this name in any letter case, or else their count. */
 size_t cli_bigquery_field_find(const struct cli_bigquery_fields *fields, struct base_bytes name);
 const char *cli_bigquery_field_name(const struct cli_bigquery_fields *fields, size_t at);
+/* BigQuery's names ignore letter case, and Datastore's do not. So each field is stored under the
+ * schema's spelling. This gives it to a column's name, such as offer.price, as far as the schema
+ * has its parts. The names inside a JSON field are no fields. */
+struct base_bytes cli_bigquery_name_spell(const struct cli_bigquery_fields *fields,
+                                          struct base_arena *arena, struct base_bytes name);
+/* The same for the members of a row or a record. It fails if two of them are one field. */
+struct base_status cli_bigquery_members_spell(const struct cli_bigquery_fields *fields,
+                                              struct base_arena *arena,
+                                              qry_entity *object) BASE_MUST_CHECK;
 /* Replaces a table's cell by the value that BigQuery's JSON has for it, which is then ready for
  * cli_dialect_translate. The value stays NULL if the cell stands for NULL. */
 struct base_status cli_bigquery_cell_read(const struct cli_bigquery_fields *fields,
