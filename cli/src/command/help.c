@@ -9,9 +9,9 @@ enum { WIDTH = 100, NAME_WIDTH = 24, FLAG_WIDTH = 30 };
 const char cli_directory_help[] =
     "A cluster is found by its directory: that of --dir or --context, else $STRATA_DIR, else "
     "./.strata. If that does not exist, the current context is used, then /var/lib/strata if "
-    "you own it, and then your running emulator. If no flag or $STRATA_DIR has named a secured or "
-    "installed cluster, and $DATASTORE_EMULATOR_HOST or $BIGTABLE_EMULATOR_HOST names another "
-    "address, a command for data stops.";
+    "you own it, and then your running emulator. A data command stops if it finds a secured or "
+    "installed cluster without a flag or $STRATA_DIR, while $DATASTORE_EMULATOR_HOST or "
+    "$BIGTABLE_EMULATOR_HOST names another address.";
 
 const char *cli_flag_synopsis(const struct cli_flag *flag, struct base_arena *arena)
 {
