@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # An emulator is ready with the data of --init, continues from its last export, and never loads data over a user's changes.   initial_data.sh STRATA
 set -uo pipefail
-strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-init-XXXXXX") emulator= newer=
+strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-init-XXXXXX") emulator='' newer=''
 export DATASTORE_PROJECT_ID=p TMPDIR=$dir XDG_CONFIG_HOME=$dir
 . "$(dirname "$0")/expect.sh"
 # shellcheck disable=SC2317 # expect.sh calls it at exit

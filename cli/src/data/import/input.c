@@ -231,9 +231,9 @@ static const char *marked_encoding(struct base_bytes head)
     return base_bytes_starts_with(head, BASE_BYTES_LIT("\xef\xbb\xbf")) ? UTF_8 : NULL;
 }
 
-/* UTF-16 and UTF-32 without a mark may be valid as UTF-8, and would be stored with NUL bytes between
- * their letters. They have one beside their first line break, at the latest. Later lines may have
- * NUL bytes as UTF-8, because a CSV export writes those of a value. */
+/* UTF-16 and UTF-32 without a mark may be valid as UTF-8, and would be stored with NUL bytes
+ * between their letters. They have one beside their first line break, at the latest. Later lines
+ * may have NUL bytes as UTF-8, because a CSV export writes those of a value. */
 static bool first_line_has_nul(struct base_bytes head)
 {
     size_t end = 0;
