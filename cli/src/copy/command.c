@@ -126,9 +126,8 @@ static CH_WAITS int copy_command(struct cli *cli, const struct cli_args *args)
         status = copy_run(&copy);
     if (base_failed(status) && ch_cancelled()) {
         base_status_free(&status);
-        status = base_status_make(
-            BASE_CANCELLED, "interrupted%s",
-            copy.mode == COPY_CHECK || copy.unsaved ? "" : "; the same command resumes");
+        status = base_status_make(BASE_CANCELLED, "interrupted%s",
+                                  copy.mode == COPY_WRITE ? "; the same command resumes" : "");
     }
     copy_side_close(&copy.source);
     copy_side_close(&copy.target);
@@ -183,8 +182,7 @@ static const struct cli_flag common_flags[] = {
 
 const struct cli_command cli_copy_commands[] = {
     { "copy", NULL, "Copy data between clusters, emulators and Google's services",
-      .details = "An interrupted copy or comparison resumes when you repeat the command. It keeps "
-                 "its progress "
+      .details = "An interrupted copy resumes when you repeat the command. It keeps its progress "
                  "in a file strata-copy-*.state in the current directory." },
     { "copy datastore", NULL, "Copy a database's entities, indexes and settings",
       "copy datastore --from old:8081 --to new:8081 --project shop", copy_command, CLI_ALL_ZONES,

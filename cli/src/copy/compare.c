@@ -107,10 +107,7 @@ static CH_WAITS struct base_status flush(struct join *join)
     if (join->range && join->handled.len) {
         copy->read += join->read;
         copy->progress += join->progress;
-    }
-    if (join->range && join->handled.len && !join->range->held) {
         base_buf_set(&join->range->after, join->handled);
-        copy->verified += join->read;
     }
     join->write_count = join->write_bytes = join->handled.len = join->read = join->progress = 0;
     base_arena_reset(&join->scratch);
@@ -127,10 +124,8 @@ static CH_WAITS struct base_status pair_handle(struct join *join, const struct c
 
     if (from && to && (join->source.rest.keys_only || copy->api->equal(from->value, to->value)))
         return BASE_STATUS_OK;
-    if (join->suspects) {
-        join->range->held = copy->mode == COPY_VERIFY;
+    if (join->suspects)
         return copy_keys_add(copy, join->suspects, key);
-    }
     if (copy->mode == COPY_CHECK)
         return copy_obstacle(
             copy, copy->api->item_check(copy, join->source.rest.set, &write, &join->scratch));
@@ -222,7 +217,7 @@ struct base_status copy_range_compare(struct copy *copy, struct copy_range *rang
     if (!query.last.len || !base_bytes_eq(query.after, query.last))
         BASE_TRY(
             copy_keys_end(copy, &suspects, join_run(copy, query, range, twice ? &suspects : NULL)));
-    range->done = !range->held;
+    range->done = true;
     return BASE_STATUS_OK;
 }
 

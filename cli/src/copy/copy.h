@@ -34,8 +34,6 @@ struct copy_range {
     struct base_buf after, last;
     bool keys_only; /* look only for items that one side lacks */
     bool done;
-    /* --verify has seen a difference. So `after` stays before it, and a resumed run sees it too. */
-    bool held;
 };
 
 /* What the guard knows of a set in the running pass. */
@@ -182,9 +180,6 @@ struct copy {
     bool complete;             /* the first pass is over */
     struct base_buf source_id; /* the uid of the database that was copied, or empty */
     uint64_t progress;
-    uint64_t verified; /* --verify: the items that the ranges have passed */
-    int64_t first_us;  /* --verify: when its first run began */
-    bool unsaved;      /* --verify cannot write the file, and goes on without it */
     /* The running pass. */
     struct base_arena pass;
     struct base_bytes surveyed_id; /* the source's uid now; empty if it has none */
@@ -279,13 +274,11 @@ struct base_status copy_set_get(struct copy *copy, struct base_bytes space, stru
 /* Replaces the set's ranges with those between these sorted keys. */
 void copy_set_cut(struct copy_set *set, const struct base_bytes *keys, size_t count);
 void copy_set_clear(struct copy_set *set);
-/* Sets state_path, which depends on `identity`. --verify has a file of its own. */
+/* Sets state_path, which depends on `identity`. */
 struct base_status copy_state_load(struct copy *copy, bool *found) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_state_save(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 /* Tries whether the file could be saved, and leaves it as it is. */
 struct base_status copy_state_check(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
-/* Deletes the file of an interrupted --verify, if there is one. */
-void copy_state_forget_verify(struct copy *copy) CH_WAITS;
 /* Forgets all progress, and keeps the sets. */
 void copy_state_reset(struct copy *copy);
 

@@ -7,9 +7,8 @@
 enum {
     RANGES_A_WORKER = 4,
     SAVE_MS = 500,
-    SETS_A_SAVE = 10000,          /* a file with more is saved less often */
-    VERIFY_RESUMES_S = 24 * 3600, /* an older comparison says too little about today's data */
-    PAUSE_S = 2,                  /* between two passes of --follow */
+    SETS_A_SAVE = 10000, /* a file with more is saved less often */
+    PAUSE_S = 2,         /* between two passes of --follow */
     /* A change may bear a time that is so much before the moment at which it can be read. The
      * writer's clock may be behind, or its commit may be slow. */
     MARGIN_US = 60 * 1000 * 1000
@@ -137,7 +136,7 @@ static CH_WAITS struct base_status crew_watch(struct crew *crew)
 
         if (outcome == CH_CANCELLED)
             return base_status_make(BASE_CANCELLED, "interrupted");
-        if (outcome == CH_TIMEOUT && first && copy->mode != COPY_CHECK &&
+        if (outcome == CH_TIMEOUT && first && copy->mode == COPY_WRITE &&
             ++turns % turns_a_save == 0)
             BASE_TRY(copy_state_save(copy));
     }
@@ -246,7 +245,7 @@ static CH_WAITS struct base_status changes_check(struct copy *copy)
 /* Offers the schema, and compares all ranges. */
 static CH_WAITS struct base_status sets_compare(struct copy *copy)
 {
-    bool saves = copy->mode != COPY_CHECK;
+    bool saves = copy->mode == COPY_WRITE;
 
     BASE_TRY(copy_obstacle(copy, copy->api->schema(copy)));
     copy->surveyed = true;
@@ -255,7 +254,7 @@ static CH_WAITS struct base_status sets_compare(struct copy *copy)
         BASE_TRY(copy_state_save(copy));
     struct base_status status = copy_ranges_visit(copy, range_finish);
 
-    if (saves && !base_failed(status) && copy->api->source_check)
+    if (copy->mode != COPY_CHECK && !base_failed(status) && copy->api->source_check)
         status = copy->api->source_check(copy);
     if (saves && base_failed(status))
         base_status_drop(copy_state_save(copy));
@@ -267,7 +266,6 @@ static CH_WAITS struct base_status pass_run(struct copy *copy)
     bool first = !copy->complete;
 
     BASE_TRY(copy_guard_pass(copy));
-    copy_state_forget_verify(copy);
     BASE_TRY(sets_compare(copy));
     if (copy->schema_left)
         BASE_TRY(copy->api->schema(copy));
@@ -304,42 +302,14 @@ static CH_WAITS struct base_status check(struct copy *copy, bool has_state)
     return BASE_STATUS_OK;
 }
 
-/* Decides whether --verify resumes or begins. */
-static CH_WAITS struct base_status verify_begin(struct copy *copy, bool has_state)
+/* It never resumes, because either side may have changed in what an earlier run found equal. */
+static CH_WAITS struct base_status verify(struct copy *copy)
 {
-    int64_t age_s = (copy->began_us - copy->first_us) / 1000000;
-    struct copy_set *filled = NULL;
-
-    if (has_state && age_s >= 0 && age_s < VERIFY_RESUMES_S)
-        BASE_TRY(data_find(copy, &copy->target, &filled));
-    if (!filled) {
-        copy_state_reset(copy);
-        copy->first_us = copy->began_us;
-        return BASE_STATUS_OK;
-    }
-    copy->read = copy->verified;
-    printf("resuming from %s\n"
-           "not compared: changes to the %s that an interrupted run found equal in the "
-           "last %" PRId64 " s\n",
-           copy->state_path, cli_counted(&copy->cli->arena, copy->verified, copy->api->items),
-           age_s + 1);
-    return BASE_STATUS_OK;
-}
-
-static CH_WAITS struct base_status verify(struct copy *copy, bool has_state)
-{
-    BASE_TRY(verify_begin(copy, has_state));
-    uint64_t earlier = copy->verified;
-
     BASE_TRY(sets_compare(copy));
-    copy_state_forget_verify(copy);
     if (copy->differences)
         return base_status_make(BASE_FAILED_PRECONDITION, "found %" PRIu64 " difference%s",
                                 copy->differences, copy->differences == 1 ? "" : "s");
-    printf("equal: %s", cli_counted(&copy->cli->arena, copy->read, copy->api->items));
-    if (earlier)
-        printf(", but %" PRIu64 " of them only as the interrupted run saw them", earlier);
-    printf("\n");
+    printf("equal: %s\n", cli_counted(&copy->cli->arena, copy->read, copy->api->items));
     return BASE_STATUS_OK;
 }
 
@@ -348,7 +318,8 @@ struct base_status copy_run(struct copy *copy)
     struct ch_env *env = copy->cli->env;
     bool has_state = false, any = false;
 
-    BASE_TRY(copy_state_load(copy, &has_state));
+    if (copy->mode != COPY_VERIFY)
+        BASE_TRY(copy_state_load(copy, &has_state));
     BASE_TRY(survey(copy));
     for (const struct copy_set *set = copy->sets; set; set = set->hh.next)
         any |= set->listed;
@@ -357,7 +328,7 @@ struct base_status copy_run(struct copy *copy)
                                 copy->api->items, copy->project,
                                 *copy->instance ? " and the instance " : "", copy->instance);
     if (copy->mode == COPY_VERIFY)
-        return verify(copy, has_state);
+        return verify(copy);
     if (copy->mode == COPY_CHECK)
         return check(copy, has_state);
     BASE_TRY(target_check(copy, has_state));

@@ -5,10 +5,7 @@
  * each with both bounds and `done`. Numbers are varints, and strings have their length in front.
  * The file may lag behind the target, but it never runs ahead.
  *
- * Releases up to 1.4.0 write OLD_MAGIC, and leave out source_id, `families` and stream_token.
- *
- * The file of --verify has another name, and `verified` and first_us after the progress. It exists
- * only until that run has reached its result. */
+ * Releases up to 1.4.0 write OLD_MAGIC, and leave out source_id, `families` and stream_token. */
 #include <stdlib.h>
 
 #include "base/codec.h"
@@ -93,7 +90,7 @@ void copy_state_reset(struct copy *copy)
     }
     base_buf_free(&copy->source_id);
     copy->complete = false;
-    copy->progress = copy->verified = 0;
+    copy->progress = 0;
 }
 
 static const char *path_of(struct copy *copy, struct base_arena *arena, const char *part)
@@ -117,26 +114,15 @@ struct base_status copy_state_check(struct copy *copy)
     return base_status_unless(ch_file_remove(copy->cli->env, path), BASE_NOT_FOUND);
 }
 
-void copy_state_forget_verify(struct copy *copy)
-{
-    base_status_drop(ch_file_remove(copy->cli->env, path_of(copy, &copy->pass, "-verify")));
-}
-
 struct base_status copy_state_save(struct copy *copy)
 {
     struct base_buf out = { 0 };
 
-    if (copy->unsaved)
-        return BASE_STATUS_OK;
     base_buf_put_str(&out, MAGIC);
     base_buf_put_lenbytes(&out, base_bytes_str(copy->identity));
     base_buf_put_u8(&out, copy->complete);
     base_buf_put_lenbytes(&out, base_buf_bytes(&copy->source_id));
     base_buf_put_varint(&out, copy->progress);
-    if (copy->mode == COPY_VERIFY) {
-        base_buf_put_varint(&out, copy->verified);
-        base_buf_put_varint(&out, (uint64_t)copy->first_us);
-    }
     for (const struct copy_set *set = copy->sets; set; set = set->hh.next) {
         size_t count = copy->complete ? 0 : set->range_count;
 
@@ -156,12 +142,7 @@ struct base_status copy_state_save(struct copy *copy)
     struct base_status status = file_write(copy, copy->state_path, base_buf_bytes(&out));
 
     base_buf_free(&out);
-    if (!base_failed(status) || copy->mode != COPY_VERIFY)
-        return status;
-    printf("note: this run cannot resume: %s\n", base_status_text(&status));
-    copy->unsaved = true;
-    base_status_free(&status);
-    return BASE_STATUS_OK;
+    return status;
 }
 
 static bool buf_take(struct base_bytes *in, struct base_buf *out)
@@ -200,7 +181,6 @@ static bool set_take(struct copy *copy, bool old, struct base_bytes *in)
 static bool state_take(struct copy *copy, struct base_bytes in)
 {
     struct base_bytes magic, identity;
-    uint64_t first_us = 0;
     uint8_t complete;
 
     if (in.len < 4 || base_crc32c(0, in.data, in.len - 4) != base_get_le32(in.data + in.len - 4))
@@ -214,10 +194,6 @@ static bool state_take(struct copy *copy, struct base_bytes in)
         !base_bytes_eq_str(identity, copy->identity) || !base_take_u8(&in, &complete) ||
         (!old && !buf_take(&in, &copy->source_id)) || !base_take_varint(&in, &copy->progress))
         return false;
-    if (copy->mode == COPY_VERIFY &&
-        (!base_take_varint(&in, &copy->verified) || !base_take_varint(&in, &first_us)))
-        return false;
-    copy->first_us = (int64_t)first_us;
     copy->complete = complete;
     while (in.len)
         if (!set_take(copy, old, &in))
@@ -229,7 +205,7 @@ struct base_status copy_state_load(struct copy *copy, bool *found)
 {
     struct base_buf file = { 0 };
 
-    copy->state_path = path_of(copy, &copy->cli->arena, copy->mode == COPY_VERIFY ? "-verify" : "");
+    copy->state_path = path_of(copy, &copy->cli->arena, "");
     struct base_status status =
         ch_file_read_all(copy->cli->env, copy->state_path, STATE_BYTES_MAX, &file);
 
@@ -239,9 +215,5 @@ struct base_status copy_state_load(struct copy *copy, bool *found)
                                   "%s is damaged; delete it, and copy again with --overwrite",
                                   copy->state_path);
     base_buf_free(&file);
-    if (base_failed(status) && copy->mode == COPY_VERIFY) { /* It begins again. */
-        *found = false;
-        base_status_free(&status);
-    }
     return base_status_unless(status, BASE_NOT_FOUND);
 }

@@ -1,5 +1,4 @@
-// No fault that Google's own clients retry may stop a copy or change its result, and a copy or a comparison that is stopped must resume.
-const fs = require('fs');
+// No fault that Google's own clients retry may stop a copy or change its result, and a copy that is stopped must resume.
 const { assert, check, parallel, range } = require('../check');
 const { ALL_FAULTS, CODE, refusal, standIn } = require('./google');
 const { commit, copier, differences, instanceOf, keyOf, mutate, setCell, tableOf, timeOf, upsert } = require('./sides');
@@ -70,20 +69,11 @@ async function resuming(from, to) {
     assert.match(log, /70 entities written/);
     assert.strictEqual(afters[0], '50');
   });
-  await check('--verify resumes where it was interrupted, says so, and then begins anew', async () => {
-    assert.match((await run(1, { stopAt: 2, signal: 'SIGINT' }, '--verify')).log, /the same command resumes/);
-    const { log, afters } = await run(0, {}, '--verify');
-    assert.match(log, /not compared: changes to the 50 entities that an interrupted run found equal[^]*equal: 120 entities, but 50 of them only as/);
-    assert.strictEqual(afters[0], '50');
-    assert(!fs.existsSync(/resuming from (\S+)/.exec(log)[1]));
-  });
-  await check('a resumed --verify still finds the differences of its first run, and a copy makes it begin anew', async () => {
+  await check('--verify finds a change to what an interrupted run has found equal', async () => {
+    assert.match((await run(1, { stopAt: 2, signal: 'SIGINT' }, '--verify')).log, /interrupted\n/);
     await commit(to, 'resumes', [upsert(keyOf('Task', 7), { a: { integerValue: 1 } })]);
-    await run(1, { stopAt: 2 }, '--verify');
     assert.deepStrictEqual(differences((await run(1, {}, '--verify')).log), ['differs: Task/7']);
-    await run(1, { stopAt: 2 }, '--verify');
     await run(0, {}, '--overwrite');
-    assert.doesNotMatch((await run(0, {}, '--verify')).log, /resuming/);
   });
   await check('a source that returns keys out of order stops the copy before anything is deleted', async () => {
     source.meddle = (name, request, reply) => name === 'RunQuery' && reply.batch.entityResults?.reverse();
