@@ -2,6 +2,7 @@
  * with its cells in order. */
 #include "bigtable.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "google/bigtable/v2/bigtable.strata.h"
@@ -92,26 +93,35 @@ struct reading {
     struct tab_chunk_reader chunks;
 };
 
-/* `newer` counts the column's cells before this one. */
-static bool is_garbage(const Google__Bigtable__Admin__V2__GcRule *rule, size_t newer, double age_s)
+/* The age above which a cell is garbage. That is -INFINITY for a cell that is garbage at any age,
+ * and INFINITY for one that stays. `newer` counts the column's cells before this one. */
+static double age_max_s(const Google__Bigtable__Admin__V2__GcRule *rule, size_t newer)
 {
-    size_t count = 0;
+    double age_s = INFINITY;
 
     switch (rule ? rule->rule_case : 0) {
     case RULE(MAX_NUM_VERSIONS):
-        return rule->max_num_versions > 0 && newer >= (size_t)rule->max_num_versions;
+        if (rule->max_num_versions > 0 && newer >= (size_t)rule->max_num_versions)
+            return -INFINITY;
+        return INFINITY;
     case RULE(MAX_AGE):
-        return age_s > (double)rule->max_age->seconds + rule->max_age->nanos / 1e9;
+        return (double)rule->max_age->seconds + rule->max_age->nanos / 1e9;
     case RULE(UNION):
-        for (size_t i = 0; i < rule->union_->n_rules; i++)
-            count += is_garbage(rule->union_->rules[i], newer, age_s);
-        return count > 0;
+        for (size_t i = 0; i < rule->union_->n_rules; i++) {
+            double one_s = age_max_s(rule->union_->rules[i], newer);
+
+            age_s = MIN(age_s, one_s);
+        }
+        return age_s;
     case RULE(INTERSECTION):
-        for (size_t i = 0; i < rule->intersection->n_rules; i++)
-            count += is_garbage(rule->intersection->rules[i], newer, age_s);
-        return count > 0 && count == rule->intersection->n_rules;
+        for (size_t i = 0; i < rule->intersection->n_rules; i++) {
+            double one_s = age_max_s(rule->intersection->rules[i], newer);
+
+            age_s = i ? MAX(age_s, one_s) : one_s;
+        }
+        return age_s;
     default:
-        return false;
+        return INFINITY;
     }
 }
 
@@ -154,8 +164,9 @@ static bool row_take(void *self, const struct tab_row *read)
         newer = i && column_order(cell - 1, cell) == 0 ? newer + 1 : 0;
         if (!i || !base_bytes_eq(cell[-1].family, cell->family))
             family = tab_family_find(reading->rules, cell->family);
-        if (family && is_garbage(family->gc_rule, newer,
-                                 ((double)reading->now_us - (double)cell->timestamp_us) / 1e6))
+        double age_s = ((double)reading->now_us - (double)cell->timestamp_us) / 1e6;
+
+        if (family && age_s > age_max_s(family->gc_rule, newer))
             continue;
         row->cells[row->cell_count++] =
             (struct tab_cell){ base_bytes_dup(arena, cell->family),
@@ -400,6 +411,30 @@ static bool equal(void *left, void *right)
     return true;
 }
 
+/* Each cell counts alone, because the cells of a row expire at different times. */
+static void item_digest(const struct copy_set *set, const struct copy_item *item, bool removes,
+                        struct copy_digest *digest)
+{
+    const struct tab_row *row = item->value;
+    const copy_family *family = NULL;
+    uint64_t key_hash = copy_hash(item->key, 0);
+    size_t newer = 0;
+
+    for (size_t i = 0; i < row->cell_count; i++) {
+        const struct tab_cell *cell = &row->cells[i];
+        uint64_t hash = copy_hash(cell->family, key_hash);
+
+        hash = copy_hash(cell->qualifier, hash);
+        hash = copy_hash(cell->value, hash + (uint64_t)cell->timestamp_us);
+        newer = i && column_order(cell - 1, cell) == 0 ? newer + 1 : 0;
+        if (!i || !base_bytes_eq(cell[-1].family, cell->family))
+            family = tab_family_find(table_of(set)->source, cell->family);
+        double life_s = age_max_s(family ? family->gc_rule : NULL, newer);
+
+        copy_digest_add(digest, removes ? -hash : hash, (double)cell->timestamp_us / 1e6 + life_s);
+    }
+}
+
 static const char *key_text(struct base_arena *arena, const struct copy_set *set,
                             struct base_bytes key)
 {
@@ -425,4 +460,5 @@ const struct copy_api copy_bigtable = { .name = "bigtable",
                                         .write = items_write,
                                         .changes = copy_bigtable_changes,
                                         .equal = equal,
+                                        .item_digest = item_digest,
                                         .key_text = key_text };

@@ -18,6 +18,8 @@ struct copy_table {
 struct base_status copy_bigtable_survey(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_bigtable_source_check(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_bigtable_schema(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* Whether a family that both sides have has different GC rules. */
+bool copy_bigtable_rules_differ(struct copy *copy, const struct copy_table *table);
 
 /* "projects/P/instances/I", in the pass's arena. */
 const char *copy_bigtable_instance(struct copy *copy);

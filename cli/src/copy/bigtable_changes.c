@@ -52,6 +52,12 @@ static struct base_status close_take(struct following *following,
                             BASE_FMT(ch_bytes_of(close->status->message)));
 }
 
+/* An older change does not show that the source has changed, because the digest may have it. */
+static bool is_newer_than_digest(const struct copy *copy, const Google__Protobuf__Timestamp *time)
+{
+    return time && (double)time->seconds * 1e6 + time->nanos / 1e3 >= (double)copy->digested_us;
+}
+
 static CH_WAITS struct base_status record_take(void *self, void *message, bool *enough)
 {
     const PB(ReadChangeStreamResponse) *record = message;
@@ -66,12 +72,24 @@ static CH_WAITS struct base_status record_take(void *self, void *message, bool *
         base_buf_set(&following->token, ch_bytes_of(record->heartbeat->continuation_token->token));
     if (record->stream_record_case != RECORD(DATA_CHANGE))
         return BASE_STATUS_OK;
-    if (record->data_change->row_key.len)
-        following->failure = copy_keys_add(following->copy, following->keys,
-                                           ch_bytes_of(record->data_change->row_key));
+    const PB(ReadChangeStreamResponse__DataChange) *change = record->data_change;
+    /* Both sides are read without garbage, so its collection changes no row. */
+    bool is_write =
+        change->row_key.len &&
+        change->type != NAME(READ_CHANGE_STREAM_RESPONSE__DATA_CHANGE__TYPE__GARBAGE_COLLECTION);
+
+    if (is_write && following->copy->dry_run &&
+        is_newer_than_digest(following->copy, change->commit_timestamp)) {
+        following->keys->set->finding = COPY_SOURCE_CHANGED;
+        following->closed = *enough = true;
+        return BASE_STATUS_OK;
+    }
+    if (is_write)
+        following->failure =
+            copy_keys_add(following->copy, following->keys, ch_bytes_of(change->row_key));
     *enough = base_failed(following->failure);
-    if (record->data_change->done && record->data_change->token.len)
-        base_buf_set(&following->token, ch_bytes_of(record->data_change->token));
+    if (change->done && change->token.len)
+        base_buf_set(&following->token, ch_bytes_of(change->token));
     return BASE_STATUS_OK;
 }
 
@@ -158,9 +176,9 @@ static struct base_status profile_blame(struct base_status status)
 }
 
 /* ---- the identity of a stream ----
- * Google documents that it refuses a start time from before a stream's creation. Strata reads such
- * a stream from its beginning, so a new table would seem to have no changes. But it refuses the
- * continuation token of another stream. */
+ * Google documents that it refuses a start time from before a stream's creation. Strata accepts
+ * one for a new table, so a table that was replaced would seem to have no changes. But it refuses
+ * the continuation token of another stream. */
 
 static struct base_status token_take(void *self, void *message, bool *enough)
 {
@@ -240,8 +258,12 @@ struct base_status copy_bigtable_changes(struct copy *copy, struct copy_keys *ke
     struct following following = { copy, keys->set, keys };
     struct base_status status = profile_blame(partitions_list(&following));
 
-    for (size_t i = 0; i < following.n_partitions && !base_failed(status) && !following.lost; i++)
+    for (size_t i = 0; i < following.n_partitions && !base_failed(status) && !following.lost; i++) {
+        /* A dry run goes on after a difference, since a later record may explain it. */
+        if (copy->dry_run && keys->set->finding == COPY_SOURCE_CHANGED)
+            break;
         status = partition_read(&following, following.partitions[i]);
+    }
     *found = following.n_partitions > 0 && !following.lost;
     /* The table may have been replaced since the pass began. */
     if (*found && !base_failed(status) && !copy->source.is_google)

@@ -89,10 +89,15 @@ struct base_status copy_bigtable_identify(struct copy *copy, struct copy_set *se
         if (set->families.len && copy_is_guarded(copy))
             BASE_TRY(vanished_check(copy, set));
         base_buf_clear(&set->families);
+        if (copy->complete) /* The target keeps the table, and the source may get it back. */
+            copy_digest_assign(&set->next_digest, &set->digest);
         return BASE_STATUS_OK;
     }
-    /* A change stream does not name the rows of a dropped family. */
-    if (!families_renew(set, ((const struct copy_table *)set->schema)->source))
+    const struct copy_table *table = set->schema;
+
+    /* A change stream names neither the rows of a dropped family, nor those in which a new GC rule
+     * hides cells or shows them again. */
+    if (!families_renew(set, table->source) || copy_bigtable_rules_differ(copy, table))
         set->since_us = 0;
     return set->changes_kept ? copy_bigtable_stream_identify(copy, set) : BASE_STATUS_OK;
 }

@@ -273,6 +273,31 @@ struct base_status copy_bigtable_profile_check(struct copy *copy)
 
 /* ---- changing the target ---- */
 
+static const char *family_text(struct copy *copy, const struct copy_set *set, const char *part,
+                               ProtobufCBinaryData name)
+{
+    return base_arena_printf(&copy->pass, "%sthe family %s of %s", part,
+                             cli_one_line(&copy->pass, ch_bytes_of(name)), set->label);
+}
+
+static struct base_bytes rule_of(struct copy *copy, const copy_family *family)
+{
+    return family->gc_rule ? ch_proto_bytes(&copy->pass, &family->gc_rule->base) : BASE_BYTES_EMPTY;
+}
+
+/* Call it when the target has all of the source's families, with their GC rules. */
+static void families_keep(struct copy *copy, const struct copy_set *set)
+{
+    const PB(Table) *source = ((const struct copy_table *)set->schema)->source;
+
+    for (size_t i = 0; i < source->n_column_families; i++) {
+        ProtobufCBinaryData name = source->column_families[i]->key;
+
+        copy_part_keep(copy, family_text(copy, set, "", name),
+                       rule_of(copy, tab_family_find(source, ch_bytes_of(name))));
+    }
+}
+
 static CH_WAITS struct base_status table_create(struct copy *copy, struct copy_set *set)
 {
     const PB(Table) *source = ((const struct copy_table *)set->schema)->source;
@@ -315,18 +340,24 @@ static CH_WAITS struct base_status table_create(struct copy *copy, struct copy_s
     return base_status_unless(status, BASE_ALREADY_EXISTS);
 }
 
-static const char *family_text(struct copy *copy, const struct copy_set *set, const char *part,
-                               ProtobufCBinaryData name)
-{
-    return base_arena_printf(&copy->pass, "%sthe family %s of %s", part,
-                             cli_one_line(&copy->pass, ch_bytes_of(name)), set->label);
-}
-
 /* A missing message is the same as an empty one. */
 static bool is_same(struct copy *copy, const void *a, const void *b)
 {
     return base_bytes_eq(a ? ch_proto_bytes(&copy->pass, a) : BASE_BYTES_EMPTY,
                          b ? ch_proto_bytes(&copy->pass, b) : BASE_BYTES_EMPTY);
+}
+
+bool copy_bigtable_rules_differ(struct copy *copy, const struct copy_table *table)
+{
+    for (size_t i = 0; table->target && i < table->source->n_column_families; i++) {
+        struct base_bytes name = ch_bytes_of(table->source->column_families[i]->key);
+        const copy_family *present = tab_family_find(table->target, name);
+
+        if (present &&
+            !is_same(copy, present->gc_rule, tab_family_find(table->source, name)->gc_rule))
+            return true;
+    }
+    return false;
 }
 
 /* The type of a family's values, or of its aggregate's input. Servers fill in the encodings. */
@@ -357,8 +388,7 @@ static CH_WAITS struct base_status family_copy(struct copy *copy, struct copy_se
         copy_difference(copy, "differs", family_text(copy, set, "the type of ", name));
     if (present && is_same(copy, present->gc_rule, wanted->gc_rule))
         return BASE_STATUS_OK;
-    if (present)
-        BASE_TRY(copy_guard_rule(copy, set));
+    BASE_TRY(copy_part_guard(copy, family_text(copy, set, "", name), rule_of(copy, wanted)));
     request.name = table->name;
     if (!copy_schema_step(copy, family_text(copy, set, present ? "the GC rule of " : "", name)))
         return copy_permission_check(copy, METHOD(MODIFY_COLUMN_FAMILIES), &request);
@@ -397,8 +427,11 @@ static CH_WAITS struct base_status table_update(struct copy *copy, struct copy_s
 
 struct base_status copy_bigtable_schema(struct copy *copy)
 {
-    for (struct copy_set *set = copy->sets; set; set = set->hh.next)
-        if (set->listed)
-            BASE_TRY(set->target_lacks ? table_create(copy, set) : table_update(copy, set));
+    for (struct copy_set *set = copy->sets; set; set = set->hh.next) {
+        if (!set->listed)
+            continue;
+        BASE_TRY(set->target_lacks ? table_create(copy, set) : table_update(copy, set));
+        families_keep(copy, set);
+    }
     return copy->surveyed ? BASE_STATUS_OK : copy_bigtable_views(copy); /* to spare the quota */
 }

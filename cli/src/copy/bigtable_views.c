@@ -203,6 +203,8 @@ static CH_WAITS struct base_status pending_write(struct copy *copy, struct views
             view->pending = base_failed(status);
             view->refusal = cli_one_line(&copy->pass, base_bytes_str(base_status_text(&status)));
             view->created = !view->pending;
+            if (view->created)
+                copy_part_keep(copy, view->text, ch_bytes_of(view->query));
             progress |= !view->pending;
             base_status_free(&status);
         }
@@ -215,8 +217,8 @@ static CH_WAITS struct base_status pending_write(struct copy *copy, struct views
 }
 
 /* A query in the target is the user's own, until a copy has been made or may overwrite. */
-static void view_compare(struct copy *copy, const struct kind *kind, struct view *view,
-                         const struct view *present)
+static struct base_status view_compare(struct copy *copy, const struct kind *kind,
+                                       struct view *view, const struct view *present)
 {
     view->replaces = present != NULL;
     if (view->is_protected)
@@ -230,12 +232,17 @@ static void view_compare(struct copy *copy, const struct kind *kind, struct view
         copy_omit(copy, base_arena_printf(&copy->pass, "the rules for NULL of %s", view->text),
                   "do not carry over");
     if (present && base_bytes_eq(ch_bytes_of(present->query), ch_bytes_of(view->query)) &&
-        (!other_rules || with_google))
-        return;
-    if (present && (kind->stored || (!copy->overwrite && !copy->complete)))
+        (!other_rules || with_google)) {
+        copy_part_keep(copy, view->text, ch_bytes_of(view->query));
+        return BASE_STATUS_OK;
+    }
+    if (present && (kind->stored || (!copy->overwrite && !copy->complete))) {
         copy_difference(copy, "differs", view->text);
-    else
-        view->pending = copy_schema_step(copy, view->text);
+        return BASE_STATUS_OK;
+    }
+    BASE_TRY(copy_part_guard(copy, view->text, ch_bytes_of(view->query)));
+    view->pending = copy_schema_step(copy, view->text);
+    return BASE_STATUS_OK;
 }
 
 /* The target refuses to create a table under the id of a view. */
@@ -299,7 +306,8 @@ static CH_WAITS struct base_status kind_copy(struct copy *copy, const struct kin
         copy_omit(copy, "the rows of materialized views", "are computed again by the target");
     for (size_t i = 0; i < source.n_all; i++)
         if (target.served || copy->mode == COPY_VERIFY)
-            view_compare(copy, kind, &source.all[i], view_find(&target, source.all[i].id));
+            BASE_TRY(
+                view_compare(copy, kind, &source.all[i], view_find(&target, source.all[i].id)));
         else
             copy_note(copy, "%s does not carry over, because the target has no such views",
                       source.all[i].text);

@@ -25,6 +25,7 @@ struct join {
     size_t losses;             /* of the writes; see copy_is_loss */
     struct base_bytes handled; /* the last key since the last flush */
     uint64_t read, progress;   /* since the last flush */
+    struct copy_digest digest; /* of what the target has at these keys after the flush */
     struct base_arena scratch;
 };
 
@@ -95,11 +96,15 @@ bool copy_is_loss(const struct copy *copy, const struct copy_item *from, const s
 static CH_WAITS struct base_status flush(struct join *join)
 {
     struct copy *copy = join->copy;
+    struct copy_set *set = join->source.rest.set;
 
+    if (join->suspects)
+        BASE_TRY(copy_keys_end(copy, join->suspects, BASE_STATUS_OK));
+    if (copy_dry_run_is_over(copy, set))
+        return BASE_STATUS_OK;
     if (join->write_count) {
-        BASE_TRY(copy_guard_write(copy, join->source.rest.set, join->losses));
-        BASE_TRY(copy->api->write(copy, join->source.rest.set, join->writes, join->write_count,
-                                  &join->scratch));
+        BASE_TRY(copy_guard_write(copy, set, join->losses));
+        BASE_TRY(copy->api->write(copy, set, join->writes, join->write_count, &join->scratch));
     }
     join->losses = 0;
     for (size_t i = 0; i < join->write_count; i++)
@@ -108,6 +113,8 @@ static CH_WAITS struct base_status flush(struct join *join)
         copy->read += join->read;
         copy->progress += join->progress;
         base_buf_set(&join->range->after, join->handled);
+        copy_digest_merge(&set->next_digest, &join->digest);
+        copy_digest_reset(&join->digest, join->digest.base_s);
     }
     join->write_count = join->write_bytes = join->handled.len = join->read = join->progress = 0;
     base_arena_reset(&join->scratch);
@@ -121,20 +128,24 @@ static CH_WAITS struct base_status pair_handle(struct join *join, const struct c
     struct copy *copy = join->copy;
     struct base_bytes key = from ? from->key : to->key;
     struct copy_item write = from ? *from : (struct copy_item){ key, NULL, key.len };
+    struct copy_set *set = join->source.rest.set;
 
     if (from && to && (join->source.rest.keys_only || copy->api->equal(from->value, to->value)))
         return BASE_STATUS_OK;
     if (join->suspects)
         return copy_keys_add(copy, join->suspects, key);
+    if (copy->dry_run) {
+        set->finding = COPY_DIFFERS;
+        return BASE_STATUS_OK;
+    }
     if (copy->mode == COPY_CHECK)
-        return copy_obstacle(
-            copy, copy->api->item_check(copy, join->source.rest.set, &write, &join->scratch));
+        return copy_obstacle(copy, copy->api->item_check(copy, set, &write, &join->scratch));
     if (copy->mode == COPY_VERIFY) {
         copy_difference(copy,
                         !from ? "only in the target"
                         : !to ? "only in the source"
                               : "differs",
-                        copy->api->key_text(&join->scratch, join->source.rest.set, key));
+                        copy->api->key_text(&join->scratch, set, key));
         return BASE_STATUS_OK;
     }
     if (join->write_count == COPY_PAGE_ITEMS || join->write_bytes > 2 * (size_t)PAGE_BYTES)
@@ -144,6 +155,24 @@ static CH_WAITS struct base_status pair_handle(struct join *join, const struct c
     join->write_bytes += write.bytes;
     join->losses += copy_is_loss(copy, from, to);
     return BASE_STATUS_OK;
+}
+
+/* Keeps next_digest in step with what the target has under one key. One item may be NULL. */
+static void pair_digest(struct join *join, const struct copy_item *from, const struct copy_item *to)
+{
+    const struct copy *copy = join->copy;
+    struct copy_set *set = join->source.rest.set;
+    bool writes = copy->mode == COPY_WRITE && !copy->dry_run;
+    const struct copy_item *left = writes ? from : to;
+
+    if (join->range && !join->range->keys_only && left)
+        copy->api->item_digest(set, left, false, &join->digest);
+    if (join->range || !writes)
+        return;
+    if (to)
+        copy->api->item_digest(set, to, true, &set->next_digest);
+    if (from)
+        copy->api->item_digest(set, from, false, &set->next_digest);
 }
 
 /* *item is NULL at the end. */
@@ -160,7 +189,7 @@ static CH_WAITS struct base_status peek(struct join *join, struct cursor *cursor
 
 static CH_WAITS struct base_status merge(struct join *join)
 {
-    for (;;) {
+    while (!copy_dry_run_is_over(join->copy, join->source.rest.set)) {
         const struct copy_item *from, *to;
 
         BASE_TRY(peek(join, &join->source, &from));
@@ -170,6 +199,7 @@ static CH_WAITS struct base_status merge(struct join *join)
         int order = !to ? -1 : !from ? 1 : base_bytes_cmp(from->key, to->key);
 
         BASE_TRY(pair_handle(join, order <= 0 ? from : NULL, order >= 0 ? to : NULL));
+        pair_digest(join, order <= 0 ? from : NULL, order >= 0 ? to : NULL);
         join->handled = order <= 0 ? from->key : to->key;
         join->target.at += order >= 0;
         if (order > 0)
@@ -178,6 +208,7 @@ static CH_WAITS struct base_status merge(struct join *join)
         join->read++;
         join->progress += join->copy->api->progress_in_bytes ? from->bytes : 1;
     }
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status join_run(struct copy *copy, struct copy_query query,
@@ -188,7 +219,8 @@ static CH_WAITS struct base_status join_run(struct copy *copy, struct copy_query
                          .range = range,
                          .source = { &copy->source, query },
                          .target = { &copy->target, query, .ended = alone },
-                         .suspects = suspects };
+                         .suspects = suspects,
+                         .digest = { .base_s = query.set->next_digest.base_s } };
     struct cursor *both[] = { &join.source, &join.target };
 
     for (int i = 0; i < 2; i++) { /* The range's own bound moves. */
@@ -202,26 +234,28 @@ static CH_WAITS struct base_status join_run(struct copy *copy, struct copy_query
         base_arena_free(&both[i]->page.arena);
     }
     base_arena_free(&join.scratch);
+    copy_digest_reset(&join.digest, 0);
     return status;
 }
 
-/* --verify reads a difference twice, because an item may expire between the two sides' reads. */
+/* --verify and a dry run read a difference twice, because an item may expire between the two sides'
+ * reads. */
 struct base_status copy_range_compare(struct copy *copy, struct copy_range *range)
 {
     struct copy_query query = { range->set, base_buf_bytes(&range->after),
                                 base_buf_bytes(&range->last), .keys_only = range->keys_only,
                                 .limit = FIRST_PAGE_ITEMS };
     struct copy_keys suspects = { range->set };
-    bool twice = range->keys_only || copy->mode == COPY_VERIFY;
+    bool twice = range->keys_only || copy->mode == COPY_VERIFY || copy->dry_run;
 
     if (!query.last.len || !base_bytes_eq(query.after, query.last))
         BASE_TRY(
             copy_keys_end(copy, &suspects, join_run(copy, query, range, twice ? &suspects : NULL)));
-    range->done = true;
+    range->done = !copy_dry_run_is_over(copy, range->set);
     return BASE_STATUS_OK;
 }
 
-/* ---- counting for the guard ---- */
+/* ---- reading for the guards ---- */
 
 /* *item is NULL at the end. */
 static CH_WAITS struct base_status cursor_peek(struct copy *copy, struct cursor *cursor,
@@ -282,6 +316,33 @@ struct base_status copy_keys_count(struct copy *copy, struct copy_census *census
     base_arena_free(&source.page.arena);
     base_arena_free(&target.page.arena);
     base_arena_free(&scratch);
+    return status;
+}
+
+struct base_status copy_range_digest(struct copy *copy, const struct copy_range *range)
+{
+    struct copy_set *set = range->set;
+    struct base_buf start = copy_range_start(range);
+    bool is_target = !set->digesting->is_source;
+    struct cursor cursor = { .side = set->digesting,
+                             .rest = { .set = set,
+                                       .after = base_buf_bytes(&start),
+                                       .last = base_buf_bytes(&range->last),
+                                       .limit = FIRST_PAGE_ITEMS },
+                             .ended = is_target && set->target_lacks };
+    const struct copy_item *item;
+    struct base_status status;
+
+    for (;; cursor.at++) {
+        status = cursor_peek(copy, &cursor, &item);
+        if (base_failed(status) || !item)
+            break;
+        copy->api->item_digest(set, item, false, &set->found);
+        if (is_target && !set->read_whole)
+            copy->api->item_digest(set, item, false, &set->next_digest);
+    }
+    base_buf_free(&cursor.after);
+    base_arena_free(&cursor.page.arena);
     return status;
 }
 

@@ -6,7 +6,8 @@
  * --check reads only the source, and prints the items that the target would refuse.
  * Catching up finds the keys that have changed, and compares those. So any work can be repeated
  * after a kill, and no change is ever replayed. A guard stops a copy whose source has lost most of
- * its data (guard.c). */
+ * its data (guard.c), and another stops one that would undo the target's own writes
+ * (target_guard.c). */
 #ifndef CLI_COPY_H
 #define CLI_COPY_H
 
@@ -14,6 +15,7 @@
 #include <uthash.h>
 
 #include "chassis/sync.h"
+#include "digest.h"
 #include "side.h"
 
 enum { COPY_PAGE_ITEMS = 500, COPY_SETS_MAX = 10000000 };
@@ -43,6 +45,20 @@ enum copy_guard {
     COPY_GUARD_BY_STREAM, /* Only items that the source's change stream names are written. */
 };
 
+/* What the dry run of a pass has found out about a set. */
+enum copy_finding {
+    COPY_SAME,           /* It has met no difference, so the pass writes nothing to the set. */
+    COPY_DIFFERS,        /* Either side may have caused the difference. */
+    COPY_SOURCE_CHANGED, /* The change stream has a write that is newer than the digests. */
+};
+
+/* A part of the source's schema that the target had too, such as a family, an index or a view. */
+struct copy_part {
+    uint64_t name, definition; /* These are hashes. */
+    bool confirmed;            /* This command has found the part on both sides. */
+    UT_hash_handle hh;
+};
+
 struct copy_counts {
     uint64_t items;  /* that the target has */
     uint64_t lost;   /* those that the source lacks */
@@ -67,7 +83,20 @@ struct copy_set {
     struct base_buf families;
     /* A continuation token, which only the change stream of the last pass accepts. Or empty. */
     struct base_buf stream_token;
+    /* What the last complete pass has left in the target. */
+    struct copy_digest digest;
+    /* Both sides were written to, and a pass that reads only changes does not make them equal. So
+     * the source needs a digest of its own, which is source_digest. */
+    bool diverged;
+    struct copy_digest source_digest;
 
+    /* What the running pass leaves in the target. If the set is read whole, it covers the keys that
+     * the ranges have passed. Otherwise it covers all keys, and each write adjusts it. */
+    struct copy_digest next_digest;
+    bool read_whole;
+    enum copy_finding finding;
+    struct copy_side *digesting; /* The side that is read into `found`, or NULL. */
+    struct copy_digest found;
     enum copy_guard guard;
     struct copy_counts counts; /* of the latest census */
     uint64_t losses_left;      /* until it is counted again */
@@ -155,6 +184,9 @@ struct copy_api {
     struct base_status (*changes)(struct copy *copy, struct copy_keys *keys,
                                   bool *found) CH_WAITS_SLOT;
     bool (*equal)(void *a, void *b);
+    /* Adds an item to a digest, or removes it. Items that are `equal` add the same. */
+    void (*item_digest)(const struct copy_set *set, const struct copy_item *item, bool removes,
+                        struct copy_digest *digest);
     const char *(*key_text)(struct base_arena *arena, const struct copy_set *set,
                             struct base_bytes key);
 };
@@ -180,7 +212,10 @@ struct copy {
     bool complete;             /* the first pass is over */
     struct base_buf source_id; /* the uid of the database that was copied, or empty */
     uint64_t progress;
+    int64_t digested_us;     /* when the last complete pass or --verify began; 0: unknown */
+    struct copy_part *parts; /* a hash table */
     /* The running pass. */
+    bool dry_run;
     struct base_arena pass;
     struct base_bytes surveyed_id; /* the source's uid now; empty if it has none */
     struct copy_census *census;    /* while the workers count */
@@ -195,6 +230,12 @@ struct copy {
     uint64_t total; /* of the progress; 0: not known */
     uint64_t read, written, deleted, differences, obstacles;
 };
+
+/* Whether a dry run is over for this set. Its ranges then stay before their differences. */
+static inline bool copy_dry_run_is_over(const struct copy *copy, const struct copy_set *set)
+{
+    return copy->dry_run && set->finding != COPY_SAME;
+}
 
 /* ---- passes.c ---- */
 struct base_status copy_run(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
@@ -212,11 +253,9 @@ struct base_status copy_set_split(struct copy *copy, struct copy_set *set) CH_WA
 bool copy_is_guarded(const struct copy *copy);
 /* The error with which the guard stops a copy. */
 struct base_status copy_guard_stop(const char *finding) BASE_MUST_CHECK;
-/* Call it before each pass that writes, guarded or not. It changes nothing in the target. */
+/* Call both before each pass that writes, guarded or not. They change nothing in the target. */
+struct base_status copy_guard_prepare(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_guard_pass(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
-/* Call it before a GC rule of the target changes, because that may delete rows too. */
-struct base_status copy_guard_rule(struct copy *copy,
-                                   struct copy_set *set) CH_WAITS BASE_MUST_CHECK;
 /* Call it before each write, with the number of its items for which copy_is_loss holds. */
 struct base_status copy_guard_write(struct copy *copy, struct copy_set *set,
                                     size_t losses) CH_WAITS BASE_MUST_CHECK;
@@ -226,6 +265,21 @@ void copy_census_take(struct copy *copy, struct copy_census *census, struct copy
                       struct base_arena *scratch);
 /* Counts an item in the group that this text names for people. The text is copied. */
 void copy_census_add(struct copy_census *census, const char *label, bool lost);
+
+/* ---- target_guard.c ---- */
+/* Call it after a dry run. It fails if a set differs although its source has not changed. */
+struct base_status copy_target_guard(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* Call it before a pass writes. The state file loses the digests of the sets that differ. */
+struct base_status copy_digests_suspend(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* Call it when a pass is complete, or --verify has found the sides equal. */
+void copy_digests_renew(struct copy *copy);
+/* Records that both sides have this part of the schema. `what` names it for people. */
+void copy_part_keep(struct copy *copy, const char *what, struct base_bytes definition);
+/* Call it before the target gets a part of the source's schema. It fails if the target had it. */
+struct base_status copy_part_guard(const struct copy *copy, const char *what,
+                                   struct base_bytes definition) BASE_MUST_CHECK;
+/* Finds the part, or adds it with this definition. */
+struct copy_part *copy_part_get(struct copy *copy, uint64_t name, uint64_t definition);
 
 /* ---- report.c ---- */
 /* Prints a note of the check, in the first survey only. */
@@ -253,6 +307,10 @@ struct base_status copy_range_compare(struct copy *copy,
 /* Gives the census the target's items in the range, but looks at no more than `most` keys. */
 struct base_status copy_keys_count(struct copy *copy, struct copy_census *census,
                                    struct copy_range range, size_t most) CH_WAITS BASE_MUST_CHECK;
+/* Adds all of the range, from its first key, to the set's `found`. Items of the target also go into
+ * next_digest, unless the pass reads the set whole. */
+struct base_status copy_range_digest(struct copy *copy,
+                                     const struct copy_range *range) CH_WAITS BASE_MUST_CHECK;
 /* Whether the target would lose the item `to`, or a family of it. Either item may be NULL. */
 bool copy_is_loss(const struct copy *copy, const struct copy_item *from,
                   const struct copy_item *to);
@@ -274,9 +332,13 @@ struct base_status copy_set_get(struct copy *copy, struct base_bytes space, stru
 /* Replaces the set's ranges with those between these sorted keys. */
 void copy_set_cut(struct copy_set *set, const struct base_bytes *keys, size_t count);
 void copy_set_clear(struct copy_set *set);
+/* The bound `after` that the range had before it advanced. */
+struct base_buf copy_range_start(const struct copy_range *range);
 /* Sets state_path, which depends on `identity`. */
 struct base_status copy_state_load(struct copy *copy, bool *found) CH_WAITS BASE_MUST_CHECK;
 struct base_status copy_state_save(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
+/* The same for --verify, which may run beside a copy that saves the file too. */
+struct base_status copy_state_replace(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 /* Tries whether the file could be saved, and leaves it as it is. */
 struct base_status copy_state_check(struct copy *copy) CH_WAITS BASE_MUST_CHECK;
 /* Forgets all progress, and keeps the sets. */

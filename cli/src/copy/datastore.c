@@ -3,6 +3,7 @@
  * Where that would make many small sets, they are pooled (datastore_pool.c). */
 #include "datastore.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "queryapi/key_text.h"
@@ -326,20 +327,28 @@ static CH_WAITS struct base_status split(struct copy *copy, const struct copy_se
 
 /* ---- reading ---- */
 
-/* Each side deletes expired entities in its own time, so both are read as if they were gone. */
-void copy_entity_add(struct copy *copy, const struct copy_set *set, qry_entity *entity,
-                     struct copy_page *page)
+/* The last second in which the entity lives. It is infinite without a time to live. */
+static double expires_s(const struct copy_set *set, const qry_entity *entity)
 {
     const struct copy_ttl *ttl = set->schema;
     const qry_key *key = entity->key;
-    struct base_bytes bytes =
-        copy_is_pool(set) ? cli_position_of(&page->arena, key) : path_of(key, &page->arena);
 
     while (ttl && !base_bytes_eq(ttl->kind, ch_bytes_of(key->path[key->n_path - 1]->kind)))
         ttl = ttl->next;
     const qry_value *end = ttl ? property_get(entity, ttl->property, VALUE(TIMESTAMP_VALUE)) : NULL;
-    bool expired =
-        end && end->timestamp_value->seconds < ch_wall_us(copy->cli->env) / 1000000 - ttl->offset_s;
+
+    return end ? (double)end->timestamp_value->seconds + (double)ttl->offset_s : INFINITY;
+}
+
+/* Each side deletes expired entities in its own time, so both are read as if they were gone. */
+void copy_entity_add(struct copy *copy, const struct copy_set *set, qry_entity *entity,
+                     struct copy_page *page)
+{
+    const qry_key *key = entity->key;
+    struct base_bytes bytes =
+        copy_is_pool(set) ? cli_position_of(&page->arena, key) : path_of(key, &page->arena);
+    int64_t now_s = ch_wall_us(copy->cli->env) / 1000000;
+    bool expired = expires_s(set, entity) < (double)now_s;
 
     copy_page_add(
         page, (struct copy_item){ bytes, expired ? NULL : entity, ch_proto_size(&entity->base) });
@@ -428,7 +437,7 @@ static CH_WAITS struct base_status changes_list(struct copy *copy, struct copy_k
         return base_status_unless(status, BASE_FAILED_PRECONDITION);
     *found = batch->n_entity_results > 0;
     request = changes_query(copy, keys->set, keys->set->since_us / 1000000, COPY_PAGE_ITEMS, arena);
-    for (more = *found; more;) {
+    for (more = *found; more && !copy_dry_run_is_over(copy, keys->set);) {
         struct base_arena before = *page; /* has the cursor */
 
         *page = (struct base_arena){ 0 };
@@ -491,6 +500,21 @@ static bool equal(void *a, void *b)
     return ch_proto_equal(&left.base, &right.base);
 }
 
+static void item_digest(const struct copy_set *set, const struct copy_item *item, bool removes,
+                        struct copy_digest *digest)
+{
+    qry_entity properties = *(qry_entity *)item->value;
+    struct base_buf bytes = { 0 };
+
+    properties.key = NULL;
+    entity_sort(&properties);
+    ch_proto_encode(&properties.base, &bytes);
+    uint64_t hash = copy_hash(base_buf_bytes(&bytes), copy_hash(item->key, 0));
+
+    copy_digest_add(digest, removes ? -hash : hash, expires_s(set, item->value));
+    base_buf_free(&bytes);
+}
+
 static const char *key_text(struct base_arena *arena, const struct copy_set *set,
                             struct base_bytes bytes)
 {
@@ -534,4 +558,5 @@ const struct copy_api copy_datastore = { .name = "datastore",
                                          .write = copy_datastore_write,
                                          .changes = changes,
                                          .equal = equal,
+                                         .item_digest = item_digest,
                                          .key_text = key_text };

@@ -384,6 +384,12 @@ static bool is_pessimistic(const PB(Database) * database)
     return database && database->concurrency_mode == MODE(PESSIMISTIC);
 }
 
+static const char *mode_text(const struct schema *schema)
+{
+    return is_pessimistic(schema->database) ? "the concurrency mode PESSIMISTIC"
+                                            : "the concurrency mode OPTIMISTIC";
+}
+
 static CH_WAITS struct base_status mode_copy(struct copy *copy, const struct schema *source,
                                              const struct schema *target)
 {
@@ -395,11 +401,11 @@ static CH_WAITS struct base_status mode_copy(struct copy *copy, const struct sch
 
     if (pessimistic == is_pessimistic(target->database))
         return BASE_STATUS_OK;
+    BASE_TRY(copy_part_guard(copy, mode_text(source), BASE_BYTES_EMPTY));
     create.database = update.database = &database;
     database.name = ch_data_str(database_name(copy));
     update.update_mask = mask_of(copy, NO_FIELD);
-    if (!copy_schema_step(copy, pessimistic ? "the concurrency mode PESSIMISTIC"
-                                            : "the concurrency mode OPTIMISTIC"))
+    if (!copy_schema_step(copy, mode_text(source)))
         return copy_permission_check(copy, METHOD(UPDATE_DATABASE), &update);
     database.concurrency_mode = pessimistic ? MODE(PESSIMISTIC) : MODE(OPTIMISTIC);
     update.update_mask = mask_of(copy, "concurrency_mode");
@@ -428,6 +434,7 @@ static CH_WAITS struct base_status ttl_copy(struct copy *copy, const PB(Field) *
 
     if (has_ttl(copy, target, text))
         return BASE_STATUS_OK;
+    BASE_TRY(copy_part_guard(copy, text, BASE_BYTES_EMPTY));
     for (size_t i = 0; i < target->n_ttls && copy->mode != COPY_VERIFY; i++)
         if (base_bytes_eq(ttl_of(copy, target->ttls[i], &present), kind) &&
             !base_bytes_eq(present.property, ttl.property))
@@ -462,6 +469,7 @@ static CH_WAITS struct base_status index_create(struct copy *copy, const struct 
     struct base_bytes id;
     void *reply;
 
+    BASE_TRY(copy_part_guard(copy, wanted->text, BASE_BYTES_EMPTY));
     request.parent = kind_name(copy, kind_of(index.name, "/indexes/", &id));
     if (!copy_schema_step(copy, wanted->text))
         return copy_permission_check(copy, METHOD(CREATE_INDEX), &request);
@@ -475,6 +483,8 @@ static CH_WAITS struct base_status index_create(struct copy *copy, const struct 
     struct base_status status =
         copy_call(&copy->target, METHOD(CREATE_INDEX), &request, &copy->pass, &reply);
 
+    if (!base_failed(status) || status.code == BASE_ALREADY_EXISTS)
+        copy_part_keep(copy, wanted->text, BASE_BYTES_EMPTY);
     if (status.code != BASE_INVALID_ARGUMENT && status.code != BASE_FAILED_PRECONDITION &&
         status.code != BASE_UNIMPLEMENTED && status.code != BASE_RESOURCE_EXHAUSTED)
         return base_status_unless(status, BASE_ALREADY_EXISTS);
@@ -497,6 +507,7 @@ static CH_WAITS struct base_status index_copy(struct copy *copy, const struct in
         if (target->indexes[i].message->state != INDEX(STATE__READY) &&
             wanted->message->state != INDEX(STATE__NEEDS_REPAIR))
             copy_difference(copy, "not ready in the target", wanted->text);
+        copy_part_keep(copy, wanted->text, BASE_BYTES_EMPTY);
         return BASE_STATUS_OK;
     }
     if (!why && wanted->message->state == INDEX(STATE__NEEDS_REPAIR))
@@ -563,9 +574,12 @@ struct base_status copy_datastore_schema(struct copy *copy)
     if (copy->schema_left)
         return indexes_copy(copy, &source, &target);
     BASE_TRY(mode_copy(copy, &source, &target));
+    copy_part_keep(copy, mode_text(&source), BASE_BYTES_EMPTY);
     BASE_TRY(indexes_copy(copy, &source, &target));
-    for (size_t i = 0; i < source.n_ttls; i++)
+    for (size_t i = 0; i < source.n_ttls; i++) {
         BASE_TRY(copy_obstacle(copy, ttl_copy(copy, source.ttls[i], &target)));
+        copy_part_keep(copy, ttl_text(copy, source.ttls[i]), BASE_BYTES_EMPTY);
+    }
     for (size_t i = 0; i < target.n_ttls; i++) {
         const char *text = ttl_text(copy, target.ttls[i]);
 

@@ -136,8 +136,8 @@ static CH_WAITS struct base_status range_count(struct copy *copy, struct copy_ra
 {
     struct copy_range part = *range;
 
-    if (copy->census->scope == SCOPE_WHOLE) /* A range began where the one before it ends. */
-        part.after = range == range->set->ranges ? (struct base_buf){ 0 } : range[-1].last;
+    if (copy->census->scope == SCOPE_WHOLE)
+        part.after = copy_range_start(range);
     else if (range->done)
         return BASE_STATUS_OK;
     return copy_keys_count(copy, copy->census, part, SIZE_MAX);
@@ -180,8 +180,12 @@ static CH_WAITS struct base_status census_run(struct copy *copy, enum scope scop
 
 static CH_WAITS struct base_status set_prepare(struct copy *copy, struct copy_set *set)
 {
-    if (copy->complete)
+    if (copy->complete) {
         copy_set_clear(set);
+        copy_digest_reset(&set->next_digest, 0);
+        set->read_whole = false;
+        set->finding = COPY_SAME;
+    }
     if (copy->api->set_identify)
         BASE_TRY(copy->api->set_identify(copy, set));
     bool by_stream = copy->complete && set->listed && set->changes_kept && set->since_us &&
@@ -209,12 +213,16 @@ static struct base_status source_identify(struct copy *copy)
     return BASE_STATUS_OK;
 }
 
+struct base_status copy_guard_prepare(struct copy *copy)
+{
+    BASE_TRY(source_identify(copy));
+    return copy_sets_visit(copy, set_prepare);
+}
+
 struct base_status copy_guard_pass(struct copy *copy)
 {
     struct base_status verdict = BASE_STATUS_OK;
 
-    BASE_TRY(source_identify(copy));
-    BASE_TRY(copy_sets_visit(copy, set_prepare));
     if (!copy_is_guarded(copy))
         return BASE_STATUS_OK;
     if (!copy->complete) {
@@ -247,12 +255,6 @@ static CH_WAITS struct base_status set_count(struct copy *copy, struct copy_set 
         set_admit(set);
     census_free(&census);
     return status;
-}
-
-struct base_status copy_guard_rule(struct copy *copy, struct copy_set *set)
-{
-    return copy_is_guarded(copy) && set->guard != COPY_GUARD_COUNTED ? set_count(copy, set)
-                                                                     : BASE_STATUS_OK;
 }
 
 struct base_status copy_guard_write(struct copy *copy, struct copy_set *set, size_t losses)

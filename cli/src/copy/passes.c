@@ -1,5 +1,6 @@
 /* passes.c: the course of a copy. A pass surveys both sides, cuts each set into ranges, and has
- * workers compare them. The first pass covers everything. Each later one catches up. */
+ * workers compare them. The first pass covers everything. Each later one catches up: a dry run
+ * finds the sets that differ, the guards judge them, and only then are they written. */
 #include <inttypes.h>
 
 #include "copy.h"
@@ -33,12 +34,20 @@ static int64_t missed_since_us(const struct copy *copy, const struct copy_set *s
     return set->changes_kept ? copy->began_us - MARGIN_US : 0;
 }
 
+static void whole_read_begin(const struct copy *copy, struct copy_set *set)
+{
+    set->read_whole = true;
+    copy_digest_reset(&set->next_digest, copy->began_us / 1000000);
+}
+
 struct base_status copy_set_split(struct copy *copy, struct copy_set *set)
 {
     if (set->range_count) /* The copy resumes, or the guard has cut the set. */
         return BASE_STATUS_OK;
-    if (!copy->complete)
+    if (!copy->complete) {
         set->since_us = missed_since_us(copy, set);
+        whole_read_begin(copy, set);
+    }
     struct base_arena arena = { 0 };
     struct base_bytes *keys = NULL;
     size_t count = 0, ranges = (size_t)copy->parallel * RANGES_A_WORKER, kept = 0;
@@ -60,6 +69,11 @@ static CH_WAITS struct base_status set_plan(struct copy *copy, struct copy_set *
 
     if (!set->listed)
         return BASE_STATUS_OK;
+    /* The ranges of the dry run are done, or go on from their first differences. */
+    if (copy->complete && !copy->dry_run && (set->finding == COPY_SAME || set->read_whole))
+        return BASE_STATUS_OK;
+    if (copy->dry_run)
+        copy_digest_assign(&set->next_digest, &set->digest);
     set->next_since_us = missed_since_us(copy, set);
     if (!copy->complete)
         return copy_set_split(copy, set);
@@ -67,6 +81,7 @@ static CH_WAITS struct base_status set_plan(struct copy *copy, struct copy_set *
         BASE_TRY(copy_keys_end(copy, &changed, copy->api->changes(copy, &changed, &found)));
     if (found && copy->api->changes_have_deletions) {
         set->next_since_us = MAX(copy->began_us, set->since_us); /* A log needs no margin. */
+        copy_set_clear(set);
         return BASE_STATUS_OK;
     }
     if (!found && !set->warned && (set->since_us || !set->changes_kept)) {
@@ -76,6 +91,10 @@ static CH_WAITS struct base_status set_plan(struct copy *copy, struct copy_set *
     }
     if (set->guard == COPY_GUARD_BY_STREAM) /* The stream does not reach back after all. */
         set->guard = COPY_GUARD_UNCOUNTED;
+    if (!found && !copy->dry_run) /* The dry run's ranges have compared only keys. */
+        copy_set_clear(set);
+    if (!found)
+        whole_read_begin(copy, set);
     BASE_TRY(copy_set_split(copy, set));
     for (size_t i = 0; i < set->range_count; i++)
         set->ranges[i].keys_only = found;
@@ -213,6 +232,8 @@ static CH_WAITS struct base_status target_check(struct copy *copy, bool has_stat
     if (filled && has_state && (!copy->complete || copy->catch_up)) {
         printf("resuming from %s\n", copy->state_path);
         copy->resumed = true;
+        for (struct copy_set *set = copy->sets; set && !copy->complete; set = set->hh.next)
+            copy_digest_assign(&set->next_digest, &set->digest);
         return BASE_STATUS_OK;
     }
     if (filled && !copy->overwrite)
@@ -261,18 +282,35 @@ static CH_WAITS struct base_status sets_compare(struct copy *copy)
     return status;
 }
 
+/* Compares each set up to its first difference, and writes nothing. */
+static CH_WAITS struct base_status dry_run(struct copy *copy)
+{
+    copy->dry_run = true;
+    BASE_TRY(copy_sets_visit(copy, set_plan));
+    BASE_TRY(copy_ranges_visit(copy, range_finish));
+    copy->dry_run = false;
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status pass_run(struct copy *copy)
 {
     bool first = !copy->complete;
 
+    BASE_TRY(copy_guard_prepare(copy));
+    /* The target's guard comes first. The census would take the program's new items for a loss. */
+    if (!first) {
+        BASE_TRY(dry_run(copy));
+        BASE_TRY(copy_target_guard(copy));
+    }
     BASE_TRY(copy_guard_pass(copy));
+    BASE_TRY(copy_digests_suspend(copy));
     BASE_TRY(sets_compare(copy));
     if (copy->schema_left)
         BASE_TRY(copy->api->schema(copy));
     copy->schema_left = false;
     for (struct copy_set *set = copy->sets; set && !first; set = set->hh.next)
         set->since_us = set->listed ? set->next_since_us : 0;
-    copy->complete = true;
+    copy_digests_renew(copy);
     BASE_TRY(copy_state_save(copy));
     double seconds = (double)(ch_wall_us(copy->cli->env) - copy->began_us) / 1e6;
 
@@ -302,13 +340,32 @@ static CH_WAITS struct base_status check(struct copy *copy, bool has_state)
     return BASE_STATUS_OK;
 }
 
+/* The switch-over follows a successful --verify, so that gives the copy's state file new digests.
+ * The file is read again, because a copy may have run meanwhile. */
+static CH_WAITS struct base_status verified_save(struct copy *copy)
+{
+    bool has_state;
+
+    BASE_TRY(copy_state_load(copy, &has_state));
+    if (!has_state)
+        return BASE_STATUS_OK;
+    copy_digests_renew(copy);
+    return copy_state_replace(copy);
+}
+
 /* It never resumes, because either side may have changed in what an earlier run found equal. */
 static CH_WAITS struct base_status verify(struct copy *copy)
 {
+    copy_state_reset(copy);
     BASE_TRY(sets_compare(copy));
     if (copy->differences)
         return base_status_make(BASE_FAILED_PRECONDITION, "found %" PRIu64 " difference%s",
                                 copy->differences, copy->differences == 1 ? "" : "s");
+    struct base_status status = verified_save(copy);
+
+    if (base_failed(status))
+        printf("note: %s\n", base_status_text(&status));
+    base_status_free(&status);
     printf("equal: %s\n", cli_counted(&copy->cli->arena, copy->read, copy->api->items));
     return BASE_STATUS_OK;
 }
@@ -317,9 +374,12 @@ struct base_status copy_run(struct copy *copy)
 {
     struct ch_env *env = copy->cli->env;
     bool has_state = false, any = false;
+    struct base_status loaded = copy_state_load(copy, &has_state);
 
-    if (copy->mode != COPY_VERIFY)
-        BASE_TRY(copy_state_load(copy, &has_state));
+    /* --verify needs no state file. It reads one only to pool the same namespaces as the copy. */
+    if (copy->mode == COPY_VERIFY)
+        base_status_free(&loaded);
+    BASE_TRY(loaded);
     BASE_TRY(survey(copy));
     for (const struct copy_set *set = copy->sets; set; set = set->hh.next)
         any |= set->listed;

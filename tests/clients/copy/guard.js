@@ -1,9 +1,8 @@
 // A copy must not follow a source that was lost or replaced, because the target may be the only copy of the data. It must stop before it has
 // deleted or overwritten anything. Ordinary deletions must not stop it.
-const fs = require('fs');
 const { assert, check, range } = require('../check');
 const { CODE, refusal, standIn } = require('./google');
-const { commit, copier, instanceOf, keyOf, mutate, setCell, tableOf, timeOf, upsert } = require('./sides');
+const { commit, copier, instanceOf, keyOf, mutate, setCell, stateWrite, tableOf, timeOf, upsert } = require('./sides');
 
 const ROWS = 200, FEW = 20, ALLOW = '--allow-mass-delete', STREAM = { changeStreamConfig: { retentionPeriod: { seconds: 86400 } } };
 const rowKey = i => `row${String(i).padStart(3, '0')}`;
@@ -111,9 +110,13 @@ async function tablesAtGoogle(from, to) {
   });
   await check('a table that is replaced in the middle of a pass stops the copy', async () => {
     const { orders, copy } = await copiedTable(from, to, 'midway', {}, google, ...flags);
-    google.meddle = async (name, request) => {
-      if (!isComparison(name, request)) return;
+    let counted = false;
+    await orders.fill(1, 'new'); // Only a table that differs is compared again after its keys were counted.
+    google.meddle = async (name, request, replies) => {
+      counted ||= name === 'ReadRows' && !isComparison(name, request);
+      if (!counted || !isComparison(name, request)) return;
       google.meddle = undefined;
+      replies.length = 0;
       await orders.replace(0);
     };
     await copy.stops(lacks(ROWS, ROWS, 'orders'), '--catch-up', '--parallel', '1', ...flags);
@@ -212,14 +215,9 @@ async function identities(from, to) {
 
 // The file of 1.4.0 has neither the source's uid nor a table's families and token.
 async function oldStateFile(from, to) {
-  const crc32c = bytes => ~bytes.reduce((crc, byte) => range(8).reduce(c => c >>> 1 ^ (c & 1 ? 0x82f63b78 : 0), crc ^ byte), -1) >>> 0;
-  const counted = text => Buffer.concat([Buffer.from([text.length]), Buffer.from(text)]);
   await check('the state file of 1.4.0 resumes, and its change stream is not trusted', async () => {
     const { orders, copy } = await copiedTable(from, to, 'older', STREAM);
-    const identity = [from.bigtable, to.bigtable, 'older', 'main', '*', ''].join('\n'), checksum = Buffer.alloc(4);
-    const body = Buffer.concat([Buffer.from('strata copy 1\n'), counted(identity), Buffer.from([1, 0]), counted(''), counted('orders'), Buffer.from([1, 0])]);
-    checksum.writeUInt32LE(crc32c(body));
-    fs.writeFileSync(`strata-copy-bigtable-${crc32c(Buffer.from(identity)).toString(16).padStart(8, '0')}.state`, Buffer.concat([body, checksum]));
+    stateWrite(1, from, to, 'older', [1, 0, '', 'orders', 1, 0]);
     await orders.replace(0, STREAM);
     await copy.stops(lacks(ROWS, ROWS, 'orders'), '--catch-up');
   });

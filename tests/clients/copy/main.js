@@ -10,4 +10,5 @@ script(async () => {
   // These mostly wait for backoffs and quotas, each in its own projects.
   await Promise.all([require('./faults')(local, secured, Number(process.argv[3] ?? 600)), require('./rules')(local, secured),
     require('./proxy')(local, secured), require('./tenants')(secured, local), require('./guard')(local, secured)]);
+  await require('./switch')(local, secured);
 });

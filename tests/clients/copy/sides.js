@@ -6,7 +6,7 @@ const path = require('path');
 const { promisify } = require('util');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
-const { assert } = require('../check');
+const { assert, range } = require('../check');
 
 const given = path.resolve(process.argv[2]), program = fs.statSync(given).isDirectory() ? `${given}/bin/strata` : given;
 const clusters = [];
@@ -109,6 +109,17 @@ async function mutate(at, tableName, rows) {
   for (const { status } of replies.flatMap(reply => reply.entries)) assert(!status?.code, status?.message);
 }
 
+// Writes the state file of an older release. `fields` are those after the identity: short strings, and numbers below 128.
+function stateWrite(format, from, to, project, fields) {
+  const crc32c = bytes => ~bytes.reduce((crc, byte) => range(8).reduce(c => c >>> 1 ^ (c & 1 ? 0x82f63b78 : 0), crc ^ byte), -1) >>> 0;
+  const encode = field => Buffer.from(typeof field === 'number' ? [field] : [field.length, ...Buffer.from(field)]);
+  const identity = [from.bigtable, to.bigtable, project, 'main', '*', ''].join('\n'), checksum = Buffer.alloc(4);
+  const body = Buffer.concat([Buffer.from(`strata copy ${format}\n`), ...[identity, ...fields].map(encode)]);
+  checksum.writeUInt32LE(crc32c(body));
+  fs.writeFileSync(`strata-copy-bigtable-${crc32c(Buffer.from(identity)).toString(16).padStart(8, '0')}.state`, Buffer.concat([body, checksum]));
+}
+
 module.exports = {
-  cluster, commit, copier, differences, dir, instanceOf, keyOf, killAfterSaves, methods, mutate, program, setCell, side, start, tableOf, timeOf, upsert, writer,
+  cluster, commit, copier, differences, dir, instanceOf, keyOf, killAfterSaves, methods, mutate, program, setCell, side, start, stateWrite, tableOf, timeOf,
+  upsert, writer,
 };

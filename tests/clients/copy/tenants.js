@@ -51,7 +51,7 @@ module.exports = async (secured, local) => {
     assert(target.calls.RunQuery + target.calls.Commit < TENANTS / 2, JSON.stringify(target.calls));
     assert.match(await copy.run(0, '--verify'), new RegExp(`equal: ${ALL} `));
   });
-  await check('old servers and Google show the same differences, and catching up removes them', async () => {
+  await check('old servers and Google show the same differences, which only a new copy removes', async () => {
     await commit(local, 'tenants', [{ delete: keyOf('Task', 1, tenant(119)) }, upsert(keyOf('Extra', 1, tenant(120)), {}),
       upsert(keyOf('Task', 1, tenant(121)), {}), upsert(keyOf('Task', 1, 'z'), {})]);
     const planted = ['differs: Task/1 in the namespace t00121', 'only in the source: Task/1 in the namespace t00119',
@@ -65,7 +65,10 @@ module.exports = async (secured, local) => {
     assert.deepStrictEqual(differences(log), planted);
     assert.match(log, /not compared: the reserved kind __BlobInfo__/);
     target.oldFrom = Infinity;
-    assert.match(await copy.run(0, '--catch-up', '--changed', 'updated'), /2 entities written, 2 deleted/);
+    assert.match(await copy.run(1, '--catch-up', '--changed', 'updated'), /the small namespaces changed in the target/);
+    assert.match(await copy.run(0, '--overwrite'), /2 entities written, 2 deleted/);
+    await commit(secured, 'tenants', [{ delete: keyOf('Task', 1, tenant(119)) }, upsert(keyOf('Task', 1, 'z'), {})]);
+    assert.match(await copy.run(0, '--catch-up', '--changed', 'updated'), /1 entity written, 1 deleted/);
     await equal();
   });
   await check('many small kinds of one namespace share their calls too', async () => {
