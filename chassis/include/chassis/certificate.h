@@ -5,8 +5,8 @@
  *     spiffe://CELL/machine/m7    a machine: all processes on it share this identity
  *     spiffe://CELL/admin/anna    a person, or a tool that acts for one
  *     spiffe://CELL/viewer/bob    a read-only administrator. Up to 1.1.0 this URI names nobody
- * Every such certificate also has the DNS name CH_CERTIFICATE_HOST, by which the cell's own clients
- * check that a server belongs to the cell, whatever its address is. */
+ * Only a machine's certificate is valid for a server. It has the DNS name CH_CERTIFICATE_HOST, by
+ * which clients check that a server belongs to the cell, whatever its address is. */
 #ifndef CHASSIS_CERTIFICATE_H
 #define CHASSIS_CERTIFICATE_H
 
@@ -45,7 +45,7 @@ void ch_request_make(struct base_buf *key, struct base_buf *request);
 /* The same for a key that exists. DATA_LOSS: it does not decode. */
 struct base_status ch_request_again(struct base_bytes key,
                                     struct base_buf *request) BASE_MUST_CHECK;
-/* Signs a request. `hosts` are more names and addresses of the holder, as a server:
+/* Signs a request. `hosts` are more names and addresses of a machine, as a server:
  * "10.0.0.1,db.example"; may be empty. INVALID_ARGUMENT: it does not decode, its signature or its
  * kind of key is wrong, or nobody can have this identity. */
 struct base_status ch_authority_sign(const struct ch_credential *authority,

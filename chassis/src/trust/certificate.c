@@ -266,8 +266,11 @@ struct base_status ch_authority_sign(const struct ch_credential *authority,
                                 "\"%s\" cannot be a name: it may have small letters, digits and "
                                 "hyphens",
                                 identity->name);
-    snprintf(names, sizeof(names), "URI:%s,DNS:%s", uri, CH_CERTIFICATE_HOST);
-    if (!hosts_add(hosts, names, sizeof(names)))
+    /* Clients know no roster, so they would accept any holder of a server's names for a year. Only
+     * machines serve. Others get neither the names nor the purpose, in case a client checks one. */
+    bool serves = identity->kind == CH_MACHINE;
+    snprintf(names, sizeof(names), "URI:%s%s", uri, serves ? ",DNS:" CH_CERTIFICATE_HOST : "");
+    if (serves && !hosts_add(hosts, names, sizeof(names)))
         return base_status_make(BASE_INVALID_ARGUMENT, "\"%s\" are no names of hosts", hosts);
 
     struct base_status status = BASE_STATUS_OK;
@@ -286,7 +289,8 @@ struct base_status ch_authority_sign(const struct ch_credential *authority,
         subject_set(made, identity->cell, identity->name);
         extension_add(made, issuer, NID_basic_constraints, "critical,CA:FALSE");
         extension_add(made, issuer, NID_key_usage, "critical,digitalSignature");
-        extension_add(made, issuer, NID_ext_key_usage, "serverAuth,clientAuth");
+        extension_add(made, issuer, NID_ext_key_usage,
+                      serves ? "serverAuth,clientAuth" : "clientAuth");
         extension_add(made, issuer, NID_subject_alt_name, names);
         extension_add(made, issuer, NID_subject_key_identifier, "hash");
         extension_add(made, issuer, NID_authority_key_identifier, "keyid");

@@ -54,20 +54,23 @@ static void folder_remove(void)
     cr_assert_eq(system(command), 0);
 }
 
+static bool openssl_accepts(int64_t when, const char *demands)
+{
+    char command[512];
+    snprintf(command, sizeof(command),
+             "cd %s && openssl verify -x509_strict -CAfile authority -attime %lld %s certificate "
+             ">/dev/null 2>&1",
+             folder, (long long)when, demands);
+    return system(command) == 0;
+}
+
 /* Checks it as gRPC does, as a server's and as a client's. */
 static bool openssl_verifies(int64_t when)
 {
-    char command[512];
-    int good = 0;
-    for (int i = 0; i < 2; i++) {
-        snprintf(command, sizeof(command),
-                 "cd %s && openssl verify -x509_strict -CAfile authority -attime %lld -purpose %s "
-                 "-verify_hostname %s certificate >/dev/null 2>&1",
-                 folder, (long long)when, i ? "sslclient" : "sslserver", CH_CERTIFICATE_HOST);
-        good += system(command) == 0;
-    }
-    cr_assert(good == 0 || good == 2);
-    return good == 2;
+    bool as_server =
+        openssl_accepts(when, "-purpose sslserver -verify_hostname " CH_CERTIFICATE_HOST);
+    cr_assert_eq(openssl_accepts(when, "-purpose sslclient"), as_server);
+    return as_server;
 }
 
 /* What `openssl x509` prints after "=", without colons and in small letters. */
@@ -109,6 +112,24 @@ Test(certificate, says_who_holds_it)
                ch_certificate_read(base_buf_bytes(&made.key), &facts));
     folder_remove();
     ch_credential_free(&made);
+    ch_credential_free(&authority);
+}
+
+/* Clients know no roster, so they would accept even a deleted administrator as their server. */
+Test(certificate, of_an_administrator_is_only_a_clients)
+{
+    struct ch_credential authority = authority_of("prod");
+    file_write("authority", &authority.certificate);
+    for (enum ch_identity_kind kind = CH_ADMIN; kind <= CH_VIEWER; kind++) {
+        struct ch_identity anna = { .kind = kind, .cell = "prod", .name = "anna" };
+        struct ch_credential made = signed_by(&authority, &anna);
+        file_write("certificate", &made.certificate);
+        cr_assert(openssl_accepts(now, "-purpose sslclient"));
+        cr_assert(!openssl_accepts(now, "-purpose sslserver"));
+        cr_assert(!openssl_accepts(now, "-verify_hostname " CH_CERTIFICATE_HOST));
+        ch_credential_free(&made);
+    }
+    folder_remove();
     ch_credential_free(&authority);
 }
 
