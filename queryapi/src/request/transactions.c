@@ -52,6 +52,7 @@ struct qry_transaction {
     struct qry_reads reads;      /* its prefix of those, without the arena */
     struct ch_cond changed;      /* the timestamp is fixed, a commit has ended */
     UT_hash_handle hh;
+    char database[];
 };
 
 void qry_transactions_init(struct qry_transactions *all, struct ch_env *env, uint32_t task)
@@ -234,7 +235,8 @@ struct base_status qry_transaction_begin(struct qry_transactions *all, const cha
             BASE_RESOURCE_EXHAUSTED,
             "%zu transactions of the project are open: commit or roll back some.", project->count);
     BASE_TRY(find_parent(all, database, &beginning, &parent));
-    struct qry_transaction *state = base_calloc(1, sizeof(*state));
+    struct qry_transaction *state = base_calloc(1, sizeof(*state) + strlen(database) + 1);
+    memcpy(state->database, database, strlen(database) + 1);
     base_put_le64(state->id, ch_random(all->env));
     base_put_le64(state->id + 8, ch_random(all->env));
     state->read_only = beginning.read_only;
@@ -305,6 +307,9 @@ struct base_status qry_transaction_hold(struct qry_transactions *all, const char
     struct qry_transaction *state = state_of(all, token);
     if (!state)
         return hold_elsewhere(all, token.data, hold);
+    /* A forged token must not take a timestamp to a database for which it was not checked. */
+    if (strcmp(state->database, database) != 0)
+        return base_status_because(BAD("Invalid transaction."), BASE_REASON_INVALID_TRANSACTION);
     ch_time now = ch_now(all->env);
     hold->may_have_committed = state->may_have_committed;
     if (expired(state, now))
