@@ -18,6 +18,12 @@ struct txn_generation {
 struct base_status txn_generation_get(struct txn_client *client, const char *database,
                                       uint64_t timestamp, ch_time deadline,
                                       struct txn_generation *generation) CH_WAITS BASE_MUST_CHECK;
+/* Whether a replacement after `timestamp` has asked for that mark, whatever was written since. It
+ * costs one strong read, and one more read for each later change of the generation.
+ * INVALID_ARGUMENT: one of these changes is older than the database's retention. */
+struct base_status txn_deleted_after(struct txn_client *client, const char *database,
+                                     uint64_t timestamp, ch_time deadline,
+                                     bool *deleted) CH_WAITS BASE_MUST_CHECK;
 
 /* Begins a generation that no reader sees yet. It ends an earlier such one, and ends itself when
  * nothing is written to it for TXN_STAGED_IDLE_S. FAILED_PRECONDITION: as for txn_replace. */

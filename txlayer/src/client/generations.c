@@ -115,6 +115,18 @@ struct base_status txn_generation_get(struct txn_client *client, const char *dat
     return BASE_STATUS_OK;
 }
 
+/* A write clears the mark, but the row's old versions still have it. */
+struct base_status txn_deleted_after(struct txn_client *client, const char *database,
+                                     uint64_t timestamp, ch_time deadline, bool *deleted)
+{
+    struct txn__known known;
+    BASE_TRY(fetch(client, database, 0, deadline, &known));
+    while (known.since > timestamp && !known.generation.deleted)
+        BASE_TRY(fetch(client, database, known.since - 1, deadline, &known));
+    *deleted = known.since > timestamp;
+    return BASE_STATUS_OK;
+}
+
 /* ---- keys ---- */
 
 static bool is_below(struct base_bytes key, struct base_bytes bound)
