@@ -37,7 +37,7 @@ static CH_WAITS struct base_status check_read_time(struct qry_request *request,
     if (!reached)
         return BAD("read_time cannot be in the future");
     *timestamp = (uint64_t)at;
-    return BASE_STATUS_OK;
+    return qry_state_check_past(qry_database_of(request), *timestamp);
 }
 
 static bool has_read_time(const qry_transaction_options *options)
@@ -98,8 +98,12 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
         qry_unlock(request, &read->hold);
     if (base_failed(status))
         return status;
-    if (read->hold.read_only) /* without a state, its timestamp is the token's */
-        return read->hold.state ? status : wait_for_time(request, read->timestamp);
+    if (read->hold.read_only && read->hold.state)
+        return status;
+    if (read->hold.read_only) { /* Its timestamp is the token's, which a client can forge. */
+        BASE_TRY(wait_for_time(request, read->timestamp));
+        return qry_state_check_past(qry_database_of(request), read->timestamp);
+    }
     status = qry_is_pessimistic(request, &read->locks);
     if (base_failed(status))
         qry_transaction_release(&request->server->transactions, &read->hold);

@@ -116,8 +116,10 @@ struct base_status qry_firestore_export(struct qry_request *request, void *messa
     qry_entity_filter filter = FILTER_OF(in);
     struct qry_transfer *t;
     uint64_t read_at = 0;
-    if (in->snapshot_time)
+    if (in->snapshot_time) {
         BASE_TRY(qry_snapshot_check(request, in->snapshot_time, &read_at));
+        BASE_TRY(qry_state_check_past(qry_database_of(request), read_at));
+    }
     BASE_TRY(qry_transfer_new(request, &qry_exports, &filter, 0, &t));
     t->parent = qry_database_name(&t->request);
     t->checkpoint.read_at = read_at;

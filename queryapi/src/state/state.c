@@ -17,7 +17,7 @@ enum { MARK_SHOWN = 800 };
 
 enum verdict { YES, UNFINISHED, EXISTS, OCCUPIED, DELETED, EMPTY, NO_FILL };
 
-/* No action shortens a retention, so the history of what is deleted or replaced stays readable. No
+/* No action shortens a retention, so the history of what is deleted or replaced can be cloned. No
  * hold keeps an action from happening, because all of them leave old versions alone. */
 // clang-format off
 static const struct rule {
@@ -147,6 +147,18 @@ struct base_status qry_state_read_own(struct qry_database d, const char *mark,
         return BASE_STATUS_OK;
     return base_status_make(BASE_NOT_FOUND, "The database was deleted or replaced meanwhile, or "
                                             "this work was abandoned, or resumed elsewhere.");
+}
+
+struct base_status qry_state_check_past(struct qry_database d, uint64_t timestamp)
+{
+    bool deleted;
+    BASE_TRY(txn_deleted_after(d.txn, d.name, timestamp, d.deadline, &deleted));
+    if (!deleted)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_NOT_FOUND,
+                            "The database %s was deleted after the time that the request reads. "
+                            "To get its data back, clone it as of that time.",
+                            qry_database_resource(d.arena, d.name));
 }
 
 bool qry_row_is_content(struct base_bytes key)

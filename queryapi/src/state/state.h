@@ -29,6 +29,10 @@ struct base_status qry_state_read(struct qry_database database, uint64_t timesta
 /* The state now. NOT_FOUND: it lacks this mark, so the mark's run is fenced. */
 struct base_status qry_state_read_own(struct qry_database database, const char *mark,
                                       struct qry_state *state) CH_WAITS BASE_MUST_CHECK;
+/* NOT_FOUND: the database was deleted after `timestamp`, so no client may read or export that
+ * state. A new database of the same name changes nothing about this. */
+struct base_status qry_state_check_past(struct qry_database database,
+                                        uint64_t timestamp) CH_WAITS BASE_MUST_CHECK;
 /* The mark that makes `operation` the owner of a fill in order to abandon it. It begins as `mark`
  * does, so the fill can still be resumed, unless 1.2.0 has marked it. */
 const char *qry_mark_abandoned(struct base_arena *arena, const char *mark, const char *operation);
