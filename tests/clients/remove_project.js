@@ -4,6 +4,7 @@ const { spawn } = require('child_process');
 const { once } = require('events');
 const crypto = require('crypto');
 const fs = require('fs');
+const https = require('https');
 const os = require('os');
 const path = require('path');
 const { assert, check, script, until } = require('./check');
@@ -51,10 +52,25 @@ async function countsOf(project, { instances, tables }, operation) {
   ].map(list => list.length);
 }
 
+const portOf = name => new RegExp(`"${name}": (\\d+)`).exec(fs.readFileSync(`${env.STRATA_DIR}/cell.json`, 'utf8'))[1];
+
+// Returns a function that calls Datastore's REST API with the key of this name, and gives the status and the body.
+async function restAs(name, project = 'shop') {
+  const { GoogleAuth } = require('google-auth-library'), api = `https://${host}:${portOf('datastore')}`;
+  const authorization = new Headers(await new GoogleAuth({ keyFile: `${home}/${name}.json` }).getRequestHeaders(api)).get('authorization');
+  const options = { ca: fs.readFileSync(`${env.STRATA_DIR}/credentials/cell.pem`), agent: false, headers: { authorization, 'content-type': 'application/json' } };
+  const rest = async (route, body) => {
+    const request = https.request(`${api}/v1/projects/${project}${route}`, { ...options, method: body ? 'POST' : 'GET' });
+    const [reply] = await once(request.end(JSON.stringify(body)), 'response');
+    return `${reply.statusCode} ${Buffer.concat(await reply.toArray())}`;
+  };
+  await until('the endpoint knows the key', async () => (await rest('/operations')).startsWith('200'));
+  return rest;
+}
+
 async function prepare() {
   run(`strata cluster init --advertise ${host} --name prod --datastore-port 0 --bigtable-port 0`);
   run("strata credentials create --project '*' --role admin all");
-  const portOf = name => new RegExp(`"${name}": (\\d+)`).exec(fs.readFileSync(`${env.STRATA_DIR}/cell.json`, 'utf8'))[1];
   // The clients read these variables when they are loaded.
   Object.assign(process.env, { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: `${env.STRATA_DIR}/credentials/cell.pem`, METADATA_SERVER_DETECTION: 'none' });
   const { Bigtable, v2 } = require('@google-cloud/bigtable'), { Datastore } = require('@google-cloud/datastore');
@@ -161,12 +177,31 @@ script(async () => {
       assert.strictEqual(stateOf('shop'), before.shop);
       assert.deepStrictEqual(await counts('shop'), [1, 1, 1, 1, 1]);
     });
+    const inputUrl = /gs:[^"]*overall_export_metadata/.exec(await (await restAs('shop-web'))('/operations'))[0], snapshotTime = new Date().toISOString();
     await shell.follow('operate/remove-project.md');
     await check('nothing of the project is left, but what the page names', async () => {
       await isGone('shop');
       assert(fs.existsSync(`${env.STRATA_DIR}/exports/project-shop`));
       assert.match(run('strata usage --project shop'), /shop +archive/);
       assert.match(run('strata audit --resource projects/shop'), /DeleteDatabase +OK/);
+    });
+    await check("the name's next owner gets nothing of it, and the administrator gets it all", async () => {
+      run('strata credentials create --project shop --role admin next; strata credentials create --project rescued --role admin rescuer');
+      const rest = await restAs('next'), pitrSnapshot = { database: 'projects/shop/databases/(default)', snapshotTime };
+      assert.match(await rest('/operations'), /^200 \{\}\s*$/);
+      assert.match(await rest(':import', { inputUrl }), /^404 /);
+      assert.match(await rest(':runQuery', { readOptions: { readTime: snapshotTime }, query: {} }), /^404 [^]*was deleted after/);
+      assert.match(await rest('/databases:clone', { databaseId: 'past', pitrSnapshot }), /^404 [^]*project shop was deleted/);
+
+      run(`strata backup clone --database 'shop/(default)' --at ${snapshotTime} --as projects/rescued/databases/past`);
+      assert.match(run('strata get Order/1 --project rescued --database past'), /"a": 1/);
+      run('cp -r "$STRATA_DIR/exports/project-shop" "$STRATA_DIR/exports/project-rescued"');
+      assert.match(await (await restAs('rescuer', 'rescued'))(':import', { inputUrl }), /^200 [^]*SUCCESSFUL/);
+
+      assert.match(await rest(':export', { outputUrlPrefix: 'gs://vault/next' }), /^200 /);
+      const [, closed, next] = /exports in DIR(\S+) [^]*has its exports in DIR(\S+)\.$/m.exec(run('strata project delete shop --yes'));
+      assert(fs.existsSync(`${env.STRATA_DIR}${closed}/vault/next`) && !fs.existsSync(`${env.STRATA_DIR}${next}`));
+      await isGone('shop');
     });
     // The cluster's own tables are in an instance of this project.
     await check('a deletion that is killed at each step ends in the same state', async () => {
@@ -177,7 +212,7 @@ script(async () => {
       assert.strictEqual(stateOf('shop-2'), before.other);
       assert.deepStrictEqual(await counts('shop-2'), [1, 1, 1, 1, 1]);
       assert.match(run('strata get Order/1 --project shop-2'), /"a": 1/);
-      assert.match((await answered('shop-2 --override-protection', 'shop-2\n')).said, /project shop-2 is deleted[^]*exports in DIR\/exports\/project-shop-2, which a new key can import/);
+      assert.match((await answered('shop-2 --override-protection', 'shop-2\n')).said, /project shop-2 is deleted[^]*exports in DIR\/exports\/project-shop-2 /);
       await isGone('shop-2');
     });
   } finally {

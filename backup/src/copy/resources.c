@@ -85,6 +85,7 @@ struct base_status bak__resources_read(struct ch_env *env, const struct bak_cell
         { "the views, policies and locality groups of tables", bak__table_resources_read, false },
         { "quotas and prices", settings_read, true },
         { "usage records", bak__usage_read, true },
+        { "the records of deleted projects", bak__deleted_projects_read, true },
     };
     struct bak__resources r = { env, cell, contents->arena, manifest };
     for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++) {
@@ -135,7 +136,7 @@ static struct base_bytes name_wanted(const struct restoring *w, const bak__resou
 {
     const char *table = w->restore->options.table, *as = w->restore->as;
     struct base_bytes name = ch_bytes_of(resource->name);
-    if (resource->kind == BAK__KIND(USAGE) ||
+    if (resource->kind == BAK__KIND(USAGE) || resource->kind == BAK__KIND(DELETED_PROJECT) ||
         (table && !is_at_or_below(name, base_bytes_str(table))))
         return BASE_BYTES_EMPTY;
     if (table && as)
@@ -240,6 +241,9 @@ struct base_status bak__resources_write(struct ch_env *env, const struct bak_cel
     if (!base_failed(status) && !restored->has_rows && !restore->options.table)
         status = base_status_wrap(bak__usage_write(&w.resources, manifest, &restored->usage),
                                   "usage records");
+    if (!base_failed(status) && !restored->has_rows && !restore->options.table)
+        status = base_status_wrap(bak__deleted_projects_write(&w.resources, manifest),
+                                  "the records of deleted projects");
     if (!base_failed(status) && restored->has_rows && restored->count + restored->usage > 0)
         note(&w,
              base_arena_printf(&arena,

@@ -60,6 +60,12 @@ struct base_status bak__bigtable_resource_write(struct bak__resources *r,
                                                 const bak__resource *resource,
                                                 const bak__resource *next) CH_WAITS BASE_MUST_CHECK;
 
+/* deleted_projects.c */
+struct base_status bak__deleted_projects_read(struct bak__resources *r) CH_WAITS BASE_MUST_CHECK;
+/* Looks only at the resources of that kind. */
+struct base_status bak__deleted_projects_write(
+    struct bak__resources *r, const bak_manifest *manifest) CH_WAITS BASE_MUST_CHECK;
+
 /* usage.c */
 struct base_status bak__usage_read(struct bak__resources *r) CH_WAITS BASE_MUST_CHECK;
 /* Looks only at the resources that are usage. *written: how many the cluster lacked. */

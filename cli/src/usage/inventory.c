@@ -64,6 +64,16 @@ struct txn_client *cli_removal_txn(struct cli *cli)
     return txn_client_new(cli->env, &options);
 }
 
+struct qry_project cli_removal_project(const struct cli_removal *removal, struct txn_client *txn)
+{
+    struct cli *cli = removal->cli;
+
+    return (struct qry_project){ .cluster = { .env = cli->env, .txn = txn },
+                                 .name = base_bytes_str(removal->project),
+                                 .deadline = ch_in(cli->env, CLI_REMOVAL_CALL_S * CH_S),
+                                 .arena = &cli->arena };
+}
+
 static struct cli_item *add(struct survey *s, enum cli_item_kind kind, const char *name,
                             const char *id)
 {
@@ -253,6 +263,23 @@ static CH_WAITS struct base_status databases_find(struct survey *s, struct txn_c
     return BASE_STATUS_OK;
 }
 
+/* A project with a key may have files to import, even if it has never had a database. */
+static CH_WAITS struct base_status history_find(struct survey *s, struct txn_client *txn)
+{
+    struct cli_removal *removal = s->removal;
+    bool has;
+
+    if (*removal->skipped)
+        return BASE_STATUS_OK;
+    BASE_TRY(qry_project_has_history(cli_removal_project(removal, txn), &has));
+    for (size_t i = 0; i < removal->count; i++)
+        has |= removal->resources[i].kind == CLI_ITEM_KEY;
+    if (has)
+        add(s, CLI_ITEM_HISTORY, base_arena_printf(&s->cli->arena, "projects/%s", removal->project),
+            removal->project);
+    return BASE_STATUS_OK;
+}
+
 /* A backup only reads, and may hold the tables of other projects, so it goes on. A restore of
  * several projects can neither go on, which would fill this one again, nor be cancelled without
  * harm to the others. A record does not list the instances and quotas that a restore creates, so
@@ -285,11 +312,12 @@ static struct base_status operation_judge(struct survey *s, const qry_record *re
 
 /* Exports stay, because one may be the copy that the user has made to be safe. Only a secured
  * cluster keeps those of each project apart. */
-static CH_WAITS struct base_status exports_find(struct survey *s)
+static CH_WAITS struct base_status exports_find(struct survey *s, struct txn_client *txn)
 {
     struct cli *cli = s->cli;
     Strata__Queryapi__V1__ExportBucket *bucket;
     struct base_bytes value;
+    const char *own;
 
     if (!cli_is_fleet(cli))
         return BASE_STATUS_OK;
@@ -297,9 +325,9 @@ static CH_WAITS struct base_status exports_find(struct survey *s)
         cli_name_get(cli, base_arena_printf(&cli->arena, QRY_BUCKET_NAME, cli->cell.cell), &value));
     BASE_TRY(ch_proto_decode(&strata__queryapi__v1__export_bucket__descriptor, value, &cli->arena,
                              (ProtobufCMessage **)&bucket));
+    BASE_TRY(qry_project_directory(cli_removal_project(s->removal, txn), &own));
     s->removal->remains.exports = base_arena_printf(
-        &cli->arena, "%s/project-%s", value.len ? cli_str(cli, bucket->url) : "DIR/exports",
-        s->removal->project);
+        &cli->arena, "%s/%s", value.len ? cli_str(cli, bucket->url) : "DIR/exports", own);
     return BASE_STATUS_OK;
 }
 
@@ -314,6 +342,10 @@ static CH_WAITS struct base_status datastore_find(struct survey *s)
         struct txn_client *txn = cli_removal_txn(s->cli);
         struct base_status status = databases_find(s, txn);
 
+        if (!base_failed(status))
+            status = history_find(s, txn);
+        if (!base_failed(status))
+            status = exports_find(s, txn);
         txn_client_free(txn);
         BASE_TRY(status);
     }
@@ -322,7 +354,7 @@ static CH_WAITS struct base_status datastore_find(struct survey *s)
                                   CLI_REMOVAL_CALL_S * CH_S, &s->cli->arena, &records, &count));
     for (size_t i = 0; i < count; i++)
         BASE_TRY(operation_judge(s, records[i]));
-    return exports_find(s);
+    return BASE_STATUS_OK;
 }
 
 /* ---- all zones ---- */

@@ -18,7 +18,7 @@
           .methods[GOOGLE__FIRESTORE__ADMIN__V1__FIRESTORE_ADMIN__##NAME])
 
 enum {
-    DISCARD_HISTORY_LEVEL = 7, /* From this level on, every tabletmaster has that method. */
+    LEVEL = 8, /* From this level on, every queryserver heeds the record of a deletion. */
     /* Clients can write until their keys are revoked, so one pass may leave something. */
     PASSES_MAX = 3,
     /* A cancelled command counts as running until it has been silent for QRY_RECORD_DEAD_S. */
@@ -36,6 +36,7 @@ static const struct {
     [CLI_ITEM_KEPT_COPY] = { "kept copy of table", "deleted" },
     [CLI_ITEM_DATABASE] = { "database", "deleted" },
     [CLI_ITEM_PITR] = { "point-in-time recovery", "ended" },
+    [CLI_ITEM_HISTORY] = { "history", "closed" },
     [CLI_ITEM_VIEW] = { "view", "deleted" },
     [CLI_ITEM_TABLE_BACKUP] = { "table backup", "deleted" },
     [CLI_ITEM_TABLE] = { "table", "deleted" },
@@ -101,8 +102,21 @@ static CH_WAITS struct base_status pitr_end(struct cli *cli, const char *databas
     return status;
 }
 
-static CH_WAITS struct base_status delete_one(struct cli *cli, const struct cli_item *resource)
+static CH_WAITS struct base_status history_close(struct cli_removal *r)
 {
+    struct txn_client *txn = cli_removal_txn(r->cli);
+    struct base_status status = qry_project_close_history(cli_removal_project(r, txn));
+
+    txn_client_free(txn);
+    if (!r->closed_exports)
+        r->closed_exports = r->remains.exports;
+    return status;
+}
+
+static CH_WAITS struct base_status delete_one(struct cli_removal *r,
+                                              const struct cli_item *resource)
+{
+    struct cli *cli = r->cli;
     FIRESTORE_PB(DeleteDatabaseRequest)
     request = GOOGLE__FIRESTORE__ADMIN__V1__DELETE_DATABASE_REQUEST__INIT;
 
@@ -117,6 +131,8 @@ static CH_WAITS struct base_status delete_one(struct cli *cli, const struct cli_
         return BASE_STATUS_OK;
     case CLI_ITEM_PITR:
         return pitr_end(cli, resource->id);
+    case CLI_ITEM_HISTORY:
+        return history_close(r);
     case CLI_ITEM_DATABASE:
         request.name = ch_data_str(resource->id);
         return database_call(cli, FIRESTORE(DELETE_DATABASE), &request);
@@ -133,8 +149,10 @@ static CH_WAITS struct base_status delete_one(struct cli *cli, const struct cli_
 
 static const char *resource_text(struct cli *cli, const struct cli_item *resource)
 {
+    bool is_part = resource->kind == CLI_ITEM_PITR || resource->kind == CLI_ITEM_HISTORY;
+
     return base_arena_printf(&cli->arena, "%s %s%s", words[resource->kind].noun,
-                             resource->kind == CLI_ITEM_PITR ? "of " : "",
+                             is_part ? "of " : "",
                              cli_one_line(&cli->arena, base_bytes_str(resource->name)));
 }
 
@@ -147,8 +165,8 @@ static CH_WAITS struct base_status kind_delete(struct cli_removal *r, enum cli_i
         const char *text = resource_text(r->cli, at);
 
         BASE_TRY(cli_removal_enter(r, at->zone));
-        BASE_TRY(base_status_wrap(base_status_unless(delete_one(r->cli, at), BASE_NOT_FOUND), "%s",
-                                  text));
+        BASE_TRY(
+            base_status_wrap(base_status_unless(delete_one(r, at), BASE_NOT_FOUND), "%s", text));
         fprintf(cli_remarks(r->cli), "%s %s\n", words[kind].done, text);
         fflush(stdout);
     }
@@ -237,11 +255,10 @@ static CH_WAITS struct base_status zone_check(struct cli_removal *r,
         BASE_TRY(cli_cell_refresh(cli));
     }
     BASE_TRY(cli_record_read(cli, &record));
-    if (record.level >= DISCARD_HISTORY_LEVEL)
+    if (record.level >= LEVEL)
         return BASE_STATUS_OK;
     return base_status_make(BASE_FAILED_PRECONDITION,
-                            "this needs feature level %d; run strata upgrade finish first",
-                            DISCARD_HISTORY_LEVEL);
+                            "this needs feature level %d; run strata upgrade finish first", LEVEL);
 }
 
 static CH_WAITS struct base_status zone_add(struct cli_removal *r, const char *home,
@@ -305,8 +322,8 @@ static struct cli_table resources_table(const struct cli_removal *r)
     struct cli_table table = cli_table_of(&r->cli->arena, r->zone_count > 1 ? zoned : alone);
 
     for (enum cli_item_kind kind = 0; kind < CLI_ITEM_KINDS; kind++) {
-        bool in_all_zones =
-            kind == CLI_ITEM_OPERATION || kind == CLI_ITEM_DATABASE || kind == CLI_ITEM_PITR;
+        bool in_all_zones = kind == CLI_ITEM_OPERATION || kind == CLI_ITEM_DATABASE ||
+                            kind == CLI_ITEM_PITR || kind == CLI_ITEM_HISTORY;
 
         for (const struct cli_item *at = r->resources; at < r->resources + r->count; at++)
             if (at->kind == kind)
@@ -324,7 +341,7 @@ static struct cli_table remains_table(const struct cli_removal *r)
                                                        { 0 } };
     static const char *const always[][2] = {
         { "its data in cluster backups", "they expire, or strata backup delete removes them" },
-        { "records of its operations", "seven days have passed" },
+        { "records of administrators' commands on it", "seven days have passed" },
         { "names and row keys in logs and the audit log", "newer records displace them" },
         { "its usage records", "for ever" },
     };
@@ -340,7 +357,7 @@ static struct cli_table remains_table(const struct cli_removal *r)
                                   "you run this command without --skip-zones" });
     else if (r->remains.deleted_databases > 0)
         cli_table_row(&table,
-                      (const char *[]){ "old versions of its databases, which can be cloned",
+                      (const char *[]){ "old versions of its databases, for strata backup clone",
                                         cli_time_text(r->cli, end_s * US_A_SECOND) });
     if (r->remains.restore)
         cli_table_row(
@@ -348,14 +365,12 @@ static struct cli_table remains_table(const struct cli_removal *r)
             (const char *[]){ base_arena_printf(arena, "whatever the unfinished %s writes to it",
                                                 r->remains.restore),
                               "you run this command again after that restore" });
-    if (r->remains.exports)
+    if (r->closed_exports)
         cli_table_row(
-            &table,
-            (const char *[]){ base_arena_printf(arena, "exports in %s, which a new key can import",
-                                                r->remains.exports),
-                              "you delete them" });
-    cli_table_row(&table, (const char *[]){ r->remains.exports ? "the files of its other exports"
-                                                               : "the files of its exports",
+            &table, (const char *[]){ base_arena_printf(arena, "exports in %s", r->closed_exports),
+                                      "you delete them" });
+    cli_table_row(&table, (const char *[]){ r->closed_exports ? "the files of its other exports"
+                                                              : "the files of its exports",
                                             "you delete them" });
     for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
         cli_table_row(&table, always[i]);
@@ -376,6 +391,8 @@ static void result_show(const struct cli_removal *r, const struct cli_table *res
     } else {
         printf("project %s is %sdeleted\n\n", r->project, *r->skipped ? "partly " : "");
         cli_table_print(&remains, stdout);
+        if (r->remains.exports && !*r->skipped)
+            printf("\nA new project of this name has its exports in %s.\n", r->remains.exports);
     }
 }
 

@@ -1,12 +1,13 @@
 /* removal.h: `strata project delete`. Private to cli.
  *
- * No record of projects exists, so a project is deleted by deleting all that bears its name. The
+ * No list of projects exists, so a project is deleted by deleting all that bears its name. The
  * command keeps no state either. It lists the project's resources (inventory.c), deletes them
  * (removal.c), and lists them again. So a run after an interruption finds exactly what is left. */
 #ifndef CLI_REMOVAL_H
 #define CLI_REMOVAL_H
 
 #include "common/cli.h"
+#include "queryapi/project.h"
 
 /* Resources are deleted in this order. Keys come first, because a client's next write would create
  * a deleted database again, and operations follow for the same reason. The Bigtable resources stand
@@ -17,7 +18,8 @@ enum cli_item_kind {
     CLI_ITEM_OPERATION,
     CLI_ITEM_KEPT_COPY, /* It is the copy of a deleted table. */
     CLI_ITEM_DATABASE,
-    CLI_ITEM_PITR, /* A deleted database keeps its retention. */
+    CLI_ITEM_PITR,    /* A deleted database keeps its retention. */
+    CLI_ITEM_HISTORY, /* It is what the name's next owner could still read (queryapi/project.h). */
     CLI_ITEM_VIEW,
     CLI_ITEM_TABLE_BACKUP,
     CLI_ITEM_TABLE,
@@ -52,14 +54,15 @@ struct cli_removal {
     size_t zone_count;
     struct cli_item *resources;
     size_t count;
+    const char *closed_exports; /* The project had this directory of exports, or this is NULL. */
     /* The inventory also finds these things, which the command does not delete. */
     struct cli_remains {
         size_t databases;         /* So many stay because a zone is left out. */
         size_t deleted_databases; /* So many were deleted, and may still be readable. */
         size_t keys_for_all;      /* So many keys are valid in every project. */
         const char *restore; /* This unfinished restore may write to the project, or is NULL. */
-        const char
-            *exports; /* The API's exports lie here. NULL: they have no place of their own. */
+        /* The API's gs:// means this directory for the project. NULL: it has none of its own. */
+        const char *exports;
     } remains;
 };
 
@@ -76,6 +79,8 @@ struct base_status cli_removal_enter(struct cli_removal *removal,
                                      const struct cli_removal_zone *zone) CH_WAITS BASE_MUST_CHECK;
 /* Returns a new client of the present zone's txservers. */
 struct txn_client *cli_removal_txn(struct cli *cli);
+/* Returns the project for one call through that client. */
+struct qry_project cli_removal_project(const struct cli_removal *removal, struct txn_client *txn);
 
 enum { CLI_REMOVAL_CALL_S = 30 };
 

@@ -24,20 +24,28 @@ struct txn_key qry_record_key(struct base_arena *arena, char row, struct base_by
     return (struct txn_key){ GROUP, base_buf_keep(arena, &key) };
 }
 
+struct base_status qry_records_delete(struct qry_database operations, const struct txn_row *rows,
+                                      size_t count)
+{
+    struct txn_write *writes = BASE_NEW_ARRAY(operations.arena, struct txn_write, count * 2);
+    for (size_t i = 0; i < count; i++) {
+        struct base_bytes cancel = base_bytes_dup(operations.arena, rows[i].key);
+        ((uint8_t *)cancel.data)[0] = QRY_CANCEL_ROW;
+        writes[2 * i] = (struct txn_write){ .key = { GROUP, rows[i].key }, .is_delete = true };
+        writes[2 * i + 1] = (struct txn_write){ .key = { GROUP, cancel }, .is_delete = true };
+    }
+    return count ? qry_database_write(operations, (struct txn_commit){ 0 }, writes, count * 2)
+                 : BASE_STATUS_OK;
+}
+
 struct base_status qry_records_expire(struct qry_database operations, const struct txn_page *page)
 {
-    struct txn_write *writes = BASE_NEW_ARRAY(operations.arena, struct txn_write, page->count * 2);
+    struct txn_row *expired = BASE_NEW_ARRAY(operations.arena, struct txn_row, page->count);
     size_t count = 0;
-    for (const struct txn_row *row = page->rows; row < page->rows + page->count; row++) {
-        if (page->read_at < row->timestamp + (uint64_t)QRY_RECORD_KEEP_S * US_A_SECOND)
-            continue;
-        struct base_bytes cancel = base_bytes_dup(operations.arena, row->key);
-        ((uint8_t *)cancel.data)[0] = QRY_CANCEL_ROW;
-        writes[count++] = (struct txn_write){ { GROUP, row->key }, true };
-        writes[count++] = (struct txn_write){ { GROUP, cancel }, true };
-    }
-    return count ? qry_database_write(operations, (struct txn_commit){ 0 }, writes, count)
-                 : BASE_STATUS_OK;
+    for (const struct txn_row *row = page->rows; row < page->rows + page->count; row++)
+        if (page->read_at >= row->timestamp + (uint64_t)QRY_RECORD_KEEP_S * US_A_SECOND)
+            expired[count++] = *row;
+    return qry_records_delete(operations, expired, count);
 }
 
 struct base_status qry_api_row_read(struct base_arena *arena, struct base_bytes value,

@@ -9,6 +9,8 @@
  *   'C' project id   somebody wants it cancelled; for a command, 'C' "" digits. This is a row of
  *                    its own, since the others belong to the process that does the work. Its
  *                    value is empty once the work is fenced.
+ *   'D' project      the timestamp of the project's last deletion (8 bytes, big-endian), from
+ *                    feature level 8 on (queryapi/project.h)
  *
  * The project is in the ordered form of base/codec.h. */
 #ifndef QUERYAPI_RECORDS_H
@@ -21,7 +23,13 @@
 
 #define QRY_OPERATIONS "operations"
 
-enum { QRY_API_ROW = 'O', QRY_ACTIVE_ROW = 'A', QRY_COMMAND_ROW = 'R', QRY_CANCEL_ROW = 'C' };
+enum {
+    QRY_API_ROW = 'O',
+    QRY_ACTIVE_ROW = 'A',
+    QRY_COMMAND_ROW = 'R',
+    QRY_CANCEL_ROW = 'C',
+    QRY_DELETION_ROW = 'D'
+};
 /* Without a write, an operation of the API has failed after the first time, or with a checkpoint
  * after the second. One with an 'A' row waits for a server to end it. */
 enum { QRY_TRANSFER_DEAD_S = 60, QRY_TRANSFER_ORPHAN_S = 3600 };
@@ -33,6 +41,9 @@ typedef Google__Datastore__Admin__V1__ExportEntitiesMetadata qry_transfer_metada
 
 struct txn_key qry_record_key(struct base_arena *arena, char row, struct base_bytes project,
                               const char *id);
+/* Deletes records, and the requests to cancel them. */
+struct base_status qry_records_delete(struct qry_database operations, const struct txn_row *rows,
+                                      size_t count) CH_WAITS BASE_MUST_CHECK;
 /* Deletes the records of a page that have expired. */
 struct base_status qry_records_expire(struct qry_database operations,
                                       const struct txn_page *page) CH_WAITS BASE_MUST_CHECK;

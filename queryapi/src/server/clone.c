@@ -172,6 +172,28 @@ static void wanted_set(struct base_arena *arena, const ADMIN(CloneDatabaseReques
     out->cmek_config->kms_key_name = encryption->customer_managed_encryption->kms_key_name;
 }
 
+/* The project's deletion may have a timestamp that is ahead of the source's shard. So the first
+ * states of a new database are told from a deleted project's by the database's own history. */
+static CH_WAITS struct base_status owner_check(struct qry_transfer *t,
+                                               const struct qry_request *source, uint64_t at)
+{
+    struct qry_project project = qry_transfer_project(t);
+    uint64_t project_deleted_at;
+    bool deleted;
+    project.name = source->scope.project;
+    BASE_TRY(
+        txn_deleted_after(source->server->txn, source->database, at, source->deadline, &deleted));
+    if (!deleted)
+        return BASE_STATUS_OK;
+    BASE_TRY(qry_project_deleted_at(project, &project_deleted_at));
+    if (at > project_deleted_at)
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_NOT_FOUND,
+                            "The project %.*s was deleted after the snapshot_time. Only an "
+                            "administrator of the cluster can clone its earlier databases.",
+                            BASE_FMT(project.name));
+}
+
 static CH_WAITS struct base_status begin(struct qry_request *request, struct qry_transfer *t,
                                          const ADMIN(PitrSnapshot) * snapshot,
                                          qry_operation **operation)
@@ -185,8 +207,10 @@ static CH_WAITS struct base_status begin(struct qry_request *request, struct qry
     BASE_TRY(clone_open(t));
     t->metadata->output_url_prefix = ch_data_str(qry_database_resource(&t->arena, t->source));
     source.database = t->source;
+    source.scope.project = ch_resource_subject(ch_bytes_of(snapshot->database)).project;
     BASE_TRY(qry_resumable_begin(t));
     BASE_TRY(qry_snapshot_check(&source, snapshot->snapshot_time, at));
+    BASE_TRY(owner_check(t, &source, *at));
     BASE_TRY(t->resumable ? qry_database_ask(qry_database_of(&source), QRY_DO_CLONE, *at, NULL)
                           : qry_run_snapshot(&t->run, t->source, QRY_DO_CLONE, at));
     BASE_TRY(settings_find(t));

@@ -174,6 +174,14 @@ static struct base_status transfer_new(struct qry_request *request,
     return BASE_STATUS_OK;
 }
 
+struct qry_project qry_transfer_project(struct qry_transfer *t)
+{
+    return (struct qry_project){ .cluster = t->run.cluster,
+                                 .name = t->request.scope.project,
+                                 .deadline = t->request.deadline,
+                                 .arena = &t->arena };
+}
+
 /* Only an administrator chooses the folder, and its bucket's address. */
 struct base_status qry_transfer_place(struct qry_transfer *t)
 {
@@ -203,9 +211,11 @@ struct base_status qry_transfer_place(struct qry_transfer *t)
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "Exports and imports are switched off: start queryserver with "
                                 "--export-dir, the folder that gs:// shall mean.");
-    if (server->client_keys) /* or one project could import another's export */
-        t->buckets = base_arena_printf(&t->arena, "%s/project-%.*s", t->buckets,
-                                       BASE_FMT(t->request.scope.project));
+    if (!server->client_keys)
+        return BASE_STATUS_OK;
+    const char *own; /* or one project could import another's export */
+    BASE_TRY(qry_project_directory(qry_transfer_project(t), &own));
+    t->buckets = base_arena_printf(&t->arena, "%s/%s", t->buckets, own);
     return BASE_STATUS_OK;
 }
 

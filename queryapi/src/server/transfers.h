@@ -11,6 +11,7 @@
 
 #include "google/datastore/admin/v1/datastore_admin.strata.h"
 #include "operations.h"
+#include "queryapi/project.h"
 #include "run/fence.h"
 #include "transfer/export_folder.h"
 
@@ -99,6 +100,8 @@ struct base_status qry_transfer_translate(struct qry_request *request,
 struct base_status qry_snapshot_check(struct qry_request *request, const qry_time *time,
                                       uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
 
+/* Its project, for the current step. */
+struct qry_project qry_transfer_project(struct qry_transfer *transfer);
 /* The filter of its metadata. */
 struct qry_selection qry_transfer_selection(struct qry_transfer *transfer);
 

@@ -213,6 +213,16 @@ const DATASTORE = [{
     assert.strictEqual(await client.count('replaced', 'Sale'), ORDERS);
   },
 }, {
+  name: 'a deleted project, whose exports the next owner of its name must not get',
+  async use(client) {
+    await client.strata('put', 'Note/1', '{}', '--project', 'former');
+    assert.match(await client.strata('project', 'delete', 'former', '--yes'), /^exports in \S+\/project-former /m);
+  },
+  async verify(client) {
+    await client.strata('put', 'Note/1', '{}', '--project', 'former');
+    assert.match(await client.strata('project', 'delete', 'former', '--yes'), /^exports in \S+\/project-former@\d+ /m);
+  },
+}, {
   name: 'a clone of the API, which has read history files',
   async use(client) {
     await documents.untilInHistoryFiles(client);

@@ -228,6 +228,118 @@ BED_TEST(a_deleted_database_is_cloned_with_its_indexes)
     cr_assert_eq(found(t, "d", "SELECT __key__"), 1);
 }
 
+#define AT_TIME "{'databaseId':'d','readOptions':{'readTime':%s},"
+#define IN_TRANSACTION "{'databaseId':'d','readOptions':{'transaction':'%s'},"
+#define READ_ONLY_AT "{'readOnly':{'readTime':%s}}"
+#define ALL_KEYS "'gqlQuery':{'queryString':'SELECT __key__'}}"
+#define ONE_KEY "'keys':[{'path':[{'kind':'A','id':'1'}]}]}"
+#define EXPORT_AT "{'name':'" D "','outputUriPrefix':'gs://b/x','snapshotTime':%s}"
+
+static CH_WAITS size_t found_at(struct bed *t, const char *time)
+{
+    qry_run_query_reply *reply = bed_call(t, RUN_QUERY, AT_TIME ALL_KEYS, time);
+    return reply->batch->n_entity_results;
+}
+
+/* `token` is of a read-only transaction at that time, which the server does not know. */
+static CH_WAITS void past_is_refused(struct bed *t, const char *time, const char *token)
+{
+    static const char why[] = D " was deleted after";
+    bed_fails(t, LOOKUP, BASE_NOT_FOUND, why, AT_TIME ONE_KEY, time);
+    bed_fails(t, RUN_QUERY, BASE_NOT_FOUND, why, AT_TIME ALL_KEYS, time);
+    bed_fails(t, AGGREGATE, BASE_NOT_FOUND, why,
+              AT_TIME "'gqlQuery':{'queryString':'SELECT COUNT(*) FROM A'}}", time);
+    bed_fails(t, BEGIN, BASE_NOT_FOUND, why,
+              "{'databaseId':'d','transactionOptions':" READ_ONLY_AT "}", time);
+    bed_fails(t, LOOKUP, BASE_NOT_FOUND, why,
+              "{'databaseId':'d','readOptions':{'newTransaction':" READ_ONLY_AT "}," ONE_KEY, time);
+    bed_fails(t, LOOKUP, BASE_NOT_FOUND, why, IN_TRANSACTION ONE_KEY, token);
+    REFUSED(qry_firestore_export, BASE_NOT_FOUND, why, EXPORT_AT, time);
+}
+
+/* The other server deletes, so that no cache of the reader's server knows of it. */
+BED_TEST(the_past_of_a_deleted_database_is_neither_read_nor_exported)
+{
+    begin(t);
+    bed_second(t);
+    put(t, "", "A", 1, 2);
+    const char *then = now_json(t);
+    bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, 200);
+    t->client = t->second;
+    cr_assert_eq(found_at(t, then), 2, "a database that is only emptied keeps its past");
+    t->client = t->first;
+    Google__Datastore__V1__BeginTransactionResponse *begun =
+        bed_call(t, BEGIN, "{'databaseId':'d','transactionOptions':" READ_ONLY_AT "}", then);
+    const char *token = bed_base64(t, begun->transaction);
+    CALL(qry_database_delete, "{'name':'" D "'}");
+    t->client = t->second;
+    past_is_refused(t, then, token);
+
+    put(t, "", "A", 1, 1);
+    const char *later = now_json(t);
+    past_is_refused(t, then, token);
+    bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, 200);
+    past_is_refused(t, then, token);
+    cr_assert_eq(found_at(t, later), 1);
+}
+
+BED_TEST(a_token_does_not_take_its_time_to_another_database)
+{
+    begin(t);
+    put(t, "", "A", 1, 1);
+    const char *then = now_json(t);
+    CALL(qry_database_delete, "{'name':'" D "'}");
+    Google__Datastore__V1__BeginTransactionResponse *begun =
+        bed_call(t, BEGIN, "{'transactionOptions':" READ_ONLY_AT "}", then);
+    uint8_t *token = begun->transaction.data;
+    base_put_le64(token + 58, base_hash(token, 58, base_hash("p/d", 3, 0x5354524154ULL)));
+    bed_fails(t, LOOKUP, BASE_INVALID_ARGUMENT, "Invalid transaction", IN_TRANSACTION ONE_KEY,
+              bed_base64(t, begun->transaction));
+}
+
+static CH_WAITS bool has_history(struct qry_project project)
+{
+    bool has;
+    OK(qry_project_has_history(project, &has));
+    return has;
+}
+
+/* Each owner exports to the same URL, which would fail if the last export were still there. */
+BED_TEST(a_deleted_project_leaves_nothing_to_its_next_owners)
+{
+    struct qry_project project = { .cluster = { .env = t->server->env, .txn = t->server->txn },
+                                   .name = BASE_BYTES_LIT("p"),
+                                   .deadline = CH_NEVER,
+                                   .arena = &t->arena };
+    begin(t)->export_dir = "/exports";
+    t->server->client_keys = true;
+    cr_assert(!has_history(project));
+    for (int owner = 0; owner < 3; owner++) {
+        put(t, "", "A", 1, 2);
+        const char *then = now_json(t);
+        qry_operation *export = waited_for(t, CALL(qry_firestore_export, EXPORT_AT, then));
+        cr_assert_eq(export->result_case, GOOGLE__LONGRUNNING__OPERATION__RESULT_RESPONSE);
+        CALL(qry_database_delete, "{'name':'" D "'}");
+        waited_for(t, CALL(qry_database_clone, CLONE("d"), then));
+        cr_assert_eq(found(t, "d", "SELECT __key__"), 2, "an owner clones what it has deleted");
+
+        t->store.full = true;
+        CALL(qry_database_delete, "{'name':'" D "'}");
+        cr_assert(has_history(project));
+        OK(qry_project_close_history(project));
+        cr_assert(!has_history(project));
+        t->store.full = false;
+        OK(qry_project_record_deletion(project, 1)); /* as from an old backup */
+
+        REFUSED(qry_database_clone, BASE_NOT_FOUND, "project p was deleted", CLONE("e"), then);
+        REFUSED(qry_firestore_import, BASE_NOT_FOUND, "",
+                "{'name':'" D "','inputUriPrefix':'gs://b/x'}");
+        REFUSED(qry_operation_get, BASE_NOT_FOUND, "no operation", "{'name':'%.*s'}",
+                BASE_FMT(ch_bytes_of(export->name)));
+        cr_assert_str_eq(bed_json(t, CALL(qry_operation_list, "{'name':'" D "'}")), "{}");
+    }
+}
+
 BED_TEST(a_clone_holds_its_snapshot_until_it_ends_or_is_cancelled)
 {
     begin(t);

@@ -35,7 +35,7 @@ shows 'zone zone-a: up' zone mend zone-a
 shows 'projects/shop/instances/main/tables/t' table list --zone zone-a
 "$strata" table list --zone zone-c | grep shop && fail "zone-c still has a table of the project"
 soon '^."key": "City/Bern"' get City/Bern --project shop
-shows 'databases/(default) deleted table projects/shop/instances/main/tables/t deleted quota reads_per_second project shop is deleted' project delete shop --yes
+shows 'databases/(default) closed history of projects/shop deleted table projects/shop/instances/main/tables/t deleted quota reads_per_second project shop is deleted' project delete shop --yes
 refuses 'there is no' get City/Bern --project shop --zone zone-b
 
 "$strata" zone remove zone-b </dev/null 2>/dev/null && fail "zone-b is removed without a question"
