@@ -25,9 +25,12 @@ bool ch_heat_count(struct ch_env *env);
  * are copied, and cut when they are long. Keys that differ still do so afterwards. */
 void ch_heat_keep(struct ch_env *env, const char *space, struct base_bytes key, const char *shown,
                   bool write);
+/* The same for a key that is made of users' values. Read-only administrators do not get it. */
+void ch_heat_keep_values(struct ch_env *env, const char *space, struct base_bytes key,
+                         const char *shown, bool write);
 
 /* Counts a wait for `key`, an abort because of it, or both. Contention has a sample of its own, so
- * that reads and writes do not displace it. Its keys have no text. */
+ * that reads and writes do not displace it. Its keys have no text, and must hold no value. */
 void ch_heat_contend(struct ch_env *env, struct base_bytes space, struct base_bytes key,
                      ch_time waited, bool aborted);
 
@@ -40,6 +43,7 @@ struct ch_heat_sample {
     bool write, aborted;
     ch_time at, waited;
     double weight;
+    bool has_values; /* It is from ch_heat_keep_values. */
 };
 /* At most `limit` samples of the last `period`, in `arena`. Their texts are borrowed until the next
  * ch_heat_keep or ch_heat_contend. */

@@ -130,6 +130,13 @@ void ch_heat_keep(struct ch_env *env, const char *space, struct base_bytes key, 
          (struct ch_heat_sample){ .key = key, .shown = shown, .write = write });
 }
 
+void ch_heat_keep_values(struct ch_env *env, const char *space, struct base_bytes key,
+                         const char *shown, bool write)
+{
+    keep(env, CH_HEAT_USES, base_bytes_str(space),
+         (struct ch_heat_sample){ .key = key, .shown = shown, .write = write, .has_values = true });
+}
+
 void ch_heat_contend(struct ch_env *env, struct base_bytes space, struct base_bytes key,
                      ch_time waited, bool aborted)
 {

@@ -75,14 +75,20 @@ static struct base_status list_events(void *self, struct ch_call *call, const vo
 
 static Strata__Chassis__V1__KeySample **samples_of(
     struct ch_env *env, enum ch_heat_kind kind, const Strata__Chassis__V1__GetHeatRequest *request,
-    struct base_arena *arena, size_t *count)
+    struct ch_call *call, size_t *count)
 {
+    struct base_arena *arena = ch_call_arena(call);
+    bool for_viewer = ch_call_identity(call).kind == CH_VIEWER;
+    size_t kept_count;
     const struct ch_heat_sample *kept =
-        ch_heat_list(env, kind, request->seconds * CH_S, request->limit, arena, count);
+        ch_heat_list(env, kind, request->seconds * CH_S, request->limit, arena, &kept_count);
     ch_time now = ch_now(env);
     Strata__Chassis__V1__KeySample **samples =
-        BASE_NEW_ARRAY(arena, Strata__Chassis__V1__KeySample *, *count);
-    for (size_t i = 0; i < *count; i++) {
+        BASE_NEW_ARRAY(arena, Strata__Chassis__V1__KeySample *, kept_count);
+    *count = 0;
+    for (size_t i = 0; i < kept_count; i++) {
+        if (for_viewer && kept[i].has_values)
+            continue;
         Strata__Chassis__V1__KeySample *sample =
             CH_MESSAGE(arena, Strata__Chassis__V1__KeySample, strata__chassis__v1__key_sample);
         sample->space = string_of(arena, kept[i].space);
@@ -94,7 +100,7 @@ static Strata__Chassis__V1__KeySample **samples_of(
         sample->cut = kept[i].cut;
         sample->waited_ns = (uint64_t)kept[i].waited;
         sample->aborted = kept[i].aborted;
-        samples[i] = sample;
+        samples[(*count)++] = sample;
     }
     return samples;
 }
@@ -107,9 +113,9 @@ static struct base_status get_heat(void *self, struct ch_call *call, const void 
     struct base_arena *arena = ch_call_arena(call);
     Strata__Chassis__V1__GetHeatReply *reply =
         CH_MESSAGE(arena, Strata__Chassis__V1__GetHeatReply, strata__chassis__v1__get_heat_reply);
-    reply->samples = samples_of(server->env, CH_HEAT_USES, request, arena, &reply->n_samples);
+    reply->samples = samples_of(server->env, CH_HEAT_USES, request, call, &reply->n_samples);
     reply->contended =
-        samples_of(server->env, CH_HEAT_CONTENTION, request, arena, &reply->n_contended);
+        samples_of(server->env, CH_HEAT_CONTENTION, request, call, &reply->n_contended);
     *out = reply;
     return BASE_STATUS_OK;
 }

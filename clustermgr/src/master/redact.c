@@ -16,6 +16,9 @@ static const struct secret {
     { "exports", { 1 } },                               /* strata.queryapi.v1.ExportBucket */
 };
 
+/* strata.tablet.v1.DamagedRange, without its bounds, which may hold indexed values. */
+static const struct secret damaged_range = { .name = "/tablet/damage/", .shown = { 1, 4, 5 } };
+
 static bool is_shown(const struct secret *secret, uint64_t field)
 {
     for (size_t i = 0; i < FIELDS_MAX; i++)
@@ -85,6 +88,10 @@ struct base_bytes clu__name_redact(const char *path, struct base_bytes value,
                 return fields_shown(&secrets[i], value, arena);
         return BASE_BYTES_EMPTY;
     }
+    if (strncmp(in_cell, damaged_range.name, strlen(damaged_range.name)) == 0)
+        return fields_shown(&damaged_range, value, arena);
+    if (strcmp(in_cell, "/tablet/root") == 0) /* It has the bounds of other tablets. */
+        return BASE_BYTES_EMPTY;
     if (strcmp(in_cell, "/settings/doors/certificate") == 0)
         return first_certificate(base_bytes_cstr(arena, value), arena);
     if (strcmp(in_cell, "/settings/prometheus") == 0 && has_text(value, "@"))

@@ -4,6 +4,8 @@
  *                                 other strings and messages as empty ones. Unlisted names: nothing
  *     the server certificate      the certificate without its key
  *     the URL of Prometheus       nothing if it has a user or password
+ *     a damaged range             all but its bounds, which may hold indexed values
+ *     the root tablet             nothing, for the same reason
  *     any other private key       nothing
  *     a job's environment         the variables' names */
 #ifndef CLU_REDACT_H
