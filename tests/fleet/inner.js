@@ -90,7 +90,7 @@ const FOR_MACHINES = anyOf(JOIN, RENEW, CARRY, 'Roster/(Refresh|ListMasters)', '
 
 const FOR_VIEWERS = anyOf(JOIN, RENEW, CARRY, 'Roster/(Refresh|ListMasters|GetRotation)', 'History/Sum', 'Names/(List|Watch|GetTime)', 'Cell/(ListJobs|ListTasks|ListMachines|Why)',
   'Audit/List', 'Process/(ListTroubles|ListEvents|GetHeat|GetVersion)', 'Pages/Get', 'Metrics/FindPage', 'Endpoint/GetLoad', 'Tracer/FindTraces', 'QueryStats/GetQueryStats', 'Agent/ReadLog', 'Versions/ListVersions', 'Consensus/GetGroup',
-  'BlockMaster/(GetLayout|Stat|List|GetSpace|GetStatus)', 'BlockServer/GetReplicas', 'Tabletmaster/List(Tablets|DeletedTables)', 'Tabletserver/(Locate|Report)', 'Views/ListViewStates',
+  'BlockMaster/(GetLayout|Stat|List|GetSpace|GetStatus)', 'BlockServer/GetReplicas', 'Tabletmaster/List(Tablets|DeletedTables)', 'Tabletserver/Report', 'Views/ListViewStates',
   'Statistics/Estimate(Table|Tablets)', 'Placement/ListShards', 'Recovery/InspectShard', 'TxLayer/(Locate|ListDatabases|Survey)', 'Indexes/List.*', 'Ledger/Read', 'Bigtable/PingAndWarm',
   'Admin/(Get|List)(Instance|Cluster|AppProfile|Table|AuthorizedView|LogicalView|MaterializedView|Database|Index|Field)e?s?', 'TableAdmin/(Get|List)Backups?',
   'Admin/(GetIamPolicy|TestIamPermissions|ListHotTablets|GenerateConsistencyToken|CheckConsistency)', 'Operations/(Get|List|Wait)Operations?');
@@ -230,10 +230,51 @@ async function viewers(servers, leader) {
     assert.strictEqual(`${key}`, 'row');
     assert.doesNotMatch(error, SECRET);
   });
+  const [asAdmin, asViewer] = [`${dir}/admin`, guests[0]].map(folder => job => connect(servers[job].address, folder));
+  const replyOf = async (client, name, request) => named(name).responseSerialize(await expect('OK', client, name, request)).toString('latin1');
+  const showsOnlyAdmins = async (job, name, request) => {
+    await until(`${name} has the value`, async () => SECRET.test(await replyOf(asAdmin(job), name, request)));
+    assert.doesNotMatch(await replyOf(asViewer(job), name, request), SECRET, name);
+  };
+  await check('the contended keys name an index, but not its value', async () => {
+    const datastore = (name, request) => call(asAdmin('queryserver'), named(`Datastore/${name}`), { projectId: 'shop', databaseId: 'seats', ...request });
+    const seat = (id, owner) => [{ upsert: { key: { path: [{ kind: 'Seat', id }] }, properties: { owner: { stringValue: owner }, row: { integerValue: 1 } } } }];
+    fs.writeFileSync('seats.yaml', 'indexes: [{kind: Seat, properties: [{name: owner}, {name: row}]}]');
+    strata('database', 'create', 'seats', '--project', 'shop', '--concurrency', 'optimistic');
+    strata('index', 'load', 'seats.yaml', '--project', 'shop', '--database', 'seats');
+    for (const [i, order] of ['', 'ORDER BY row'].entries()) {
+      const gqlQuery = { queryString: `SELECT * FROM Seat WHERE owner = 'PLANTED' ${order}`, allowLiterals: true };
+      const { transaction } = (await datastore('RunQuery', { readOptions: { newTransaction: {} }, gqlQuery })).reply;
+      assert.strictEqual((await datastore('Commit', { mode: 'NON_TRANSACTIONAL', mutations: seat(i + 1, 'PLANTED') })).code, 'OK');
+      assert.strictEqual((await datastore('Commit', { mode: 'TRANSACTIONAL', transaction, mutations: seat(9, 'other') })).code, 'ABORTED');
+    }
+    const hot = execFileSync(program, ['--context', 'prod', 'hot'], { encoding: 'utf8' });
+    for (const key of [/^index of Seat\.owner /m, /^composite index \d+ /m]) assert.match(hot, key);
+    assert.doesNotMatch(await replyOf(asViewer('txserver'), 'Process/GetHeat', { seconds: 900, limit: 1000 }), SECRET);
+  });
+  await check("it sees no key that is made of values: those of materialized views, and of Datastore's tablets", async () => {
+    const parent = 'projects/shop/instances/main', view = `${parent}/materializedViews/words`, data = 'projects/strata/instances/strata/tables/txdata';
+    for (const [materializedViewId, sum] of [['words', 'COUNT(*)'], ['failing', 'DIV(1, COUNT(*) - 1)']])
+      await expect('OK', asAdmin('tabletserver'), 'BigtableInstanceAdmin/CreateMaterializedView', { parent, materializedViewId,
+        materializedView: { query: `SELECT f[''] AS word, ${sum} AS n FROM texts GROUP BY word` } });
+    await until('a group has failed', async () =>
+      (await expect('OK', asAdmin('tabletserver'), 'Views/ListViewStates', {})).views.some(({ failures }) => failures?.[0].group));
+    await showsOnlyAdmins('tabletserver', 'Views/ListViewStates', {});
+    await showsOnlyAdmins('tabletserver', 'Process/GetHeat', { seconds: 900, limit: 1000 });
+    for (const table of [view, data]) {
+      await expect('OK', asAdmin('tabletmaster'), 'Tabletmaster/SplitTablet', { table, row: Buffer.from('PLANTED\0\x01') });
+      await showsOnlyAdmins('tabletmaster', 'Tabletmaster/ListTablets', { table });
+    }
+    await showsOnlyAdmins('tabletserver', 'Tabletserver/Report', {});
+    const range = loaded['strata.tablet.v1.DamagedRange'].serialize({ table: data, start: Buffer.from('PLANTED'), cause: 'a test' }), path = '/prod/tablet/damage/0000000000000001';
+    await expect('OK', admin, 'Names/Set', { path, value: range, expectedVersion: -1 });
+    await showsOnlyAdmins('clustermaster', 'Names/List', { prefix: '/prod/tablet' });
+    await expect('OK', admin, 'Names/Delete', { path, expectedVersion: -1 });
+  });
   await check('a renewed certificate has the same role', async () => {
     const request = execFileSync('openssl', ['req', '-new', '-key', `${guests[0]}/own.key`, '-subj', '/CN=admin', '-addext', 'subjectAltName=URI:spiffe://prod/admin/admin']);
     const { certificate } = await expect('OK', viewer, 'Roster/Refresh', { request });
-    assert.match(new crypto.X509Certificate(certificate).subjectAltName, /^URI:spiffe:\/\/prod\/viewer\/bob,/);
+    assert.match(new crypto.X509Certificate(certificate).subjectAltName, /^URI:spiffe:\/\/prod\/viewer\/bob$/);
   });
 }
 

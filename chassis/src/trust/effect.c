@@ -30,7 +30,7 @@ static const struct service {
     { "strata.blockstore.v1.BlockServer", "GetReplicas", "Read ReadBatch" },
     { "strata.tablet.v1.Statistics", "EstimateTable EstimateTablets" },
     { "strata.tablet.v1.Tabletmaster", "ListTablets ListDeletedTables" },
-    { "strata.tablet.v1.Tabletserver", "Locate Report", "ReadRow ReadPages MetaScan" },
+    { "strata.tablet.v1.Tabletserver", "Report", "Locate ReadRow ReadPages MetaScan" },
     { "strata.tablet.v1.Views", "ListViewStates", "GetViewState ReadChanges ListChangeTimes" },
     { "strata.txlayer.v1.Placement", "ListShards" },
     { "strata.txlayer.v1.Recovery", "InspectShard" },

@@ -8,6 +8,7 @@
 #include "chassis/scaling.h"
 #include "chassis/version.h"
 #include "master/admin/master_resource.h"
+#include "metadata/hidden_keys.h"
 #include "placing/plan.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -228,6 +229,10 @@ static hot_tablet *hot_new(struct tab_admin *admin, struct base_bytes cluster,
     hot->start_key =
         ch_data_str(base_bytes_show(arena, ch_bytes_of(report->start), TAB_SPLIT_KEY_MAX));
     hot->end_key = ch_data_str(base_bytes_show(arena, ch_bytes_of(report->end), TAB_SPLIT_KEY_MAX));
+    if (admin->for_viewer && tab_keys_have_values(table)) {
+        hot->start_key = tab_key_hidden(hot->start_key);
+        hot->end_key = tab_key_hidden(hot->end_key);
+    }
     hot->start_time = tab_admin_now(admin);
     hot->start_time->seconds -= 2 * TAB_PASS_S; /* the last window lies in between */
     hot->end_time = tab_admin_now(admin);

@@ -3,6 +3,7 @@
 #include "chassis/version.h"
 #include "master.h"
 #include "master/backup/backup.h"
+#include "metadata/hidden_keys.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
 enum { MOVING_MS = 50 };  /* before a moving tablet is looked up again */
@@ -254,8 +255,13 @@ static CH_WAITS struct base_status on_list(void *self, struct ch_call *call, con
     Strata__Tablet__V1__ListTabletsReply *list = *reply = CH_MESSAGE(
         arena, Strata__Tablet__V1__ListTabletsReply, strata__tablet__v1__list_tablets_reply);
     BASE_TRY(number_of(master, ch_bytes_of(request->table), deadline, arena, &number));
-    return tab_meta_list_tablets(master->metadata, number, deadline, arena, &list->tablets, NULL,
-                                 &list->n_tablets);
+    BASE_TRY(tab_meta_list_tablets(master->metadata, number, deadline, arena, &list->tablets, NULL,
+                                   &list->n_tablets));
+    bool hides = ch_call_identity(call).kind == CH_VIEWER &&
+                 tab_keys_have_values(ch_bytes_of(request->table));
+    for (size_t i = 0; hides && i < list->n_tablets; i++)
+        list->tablets[i] = tab_tablet_meta_hidden(list->tablets[i], arena);
+    return BASE_STATUS_OK;
 }
 
 static struct base_status on_wake(void *self, struct ch_call *call, const void *request,

@@ -184,6 +184,13 @@ static void keep_changes(struct tab_reports *reports, report_reply *report,
     reports->told_count = count;
 }
 
+/* The bounds of some tablets hold users' values, and ListTablets has those that may be shown. */
+static void hide_bounds(report_reply *report)
+{
+    for (size_t i = 0; i < report->n_tablets; i++)
+        report->tablets[i]->start.len = report->tablets[i]->end.len = 0;
+}
+
 struct base_status tab_on_report(void *self, struct ch_call *call, const void *message,
                                  void **reply)
 {
@@ -193,11 +200,14 @@ struct base_status tab_on_report(void *self, struct ch_call *call, const void *m
     struct base_arena *arena = ch_call_arena(call);
     report_reply *report = *reply =
         CH_MESSAGE(arena, report_reply, strata__tablet__v1__report_reply);
-    if ((request->follows || request->doubt) && ch_call_identity(call).kind == CH_VIEWER)
+    bool for_viewer = ch_call_identity(call).kind == CH_VIEWER;
+    if ((request->follows || request->doubt) && for_viewer)
         return base_status_make(BASE_PERMISSION_DENIED,
                                 "a read-only administrator may not ask as a tabletmaster");
     if (request->sizes_of) {
         add_sizes(server, request->sizes_of, report, arena);
+        if (for_viewer)
+            hide_bounds(report);
         return BASE_STATUS_OK;
     }
     if (request->follows && ch_now(server->env) - reports->begun >= WINDOW_MIN)
@@ -206,6 +216,8 @@ struct base_status tab_on_report(void *self, struct ch_call *call, const void *m
     report->retiring = server->retiring;
     tab_doubt_hear(server, request->doubt);
     add_tablets(server, report, arena);
+    if (for_viewer)
+        hide_bounds(report);
     if (!request->follows)
         return BASE_STATUS_OK;
     add_load(reports, report, arena);

@@ -25,6 +25,7 @@ struct tab_admin { /* one call */
     struct tab_master *master;
     ch_time deadline;
     struct base_arena *arena; /* requests and replies live in it */
+    bool for_viewer;          /* The caller is a read-only administrator. */
 };
 typedef struct base_status tab_admin_fn(struct tab_admin *admin, const void *request, void **reply);
 struct tab_admin_method {

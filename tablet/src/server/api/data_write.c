@@ -9,6 +9,7 @@
 #include "chassis/heat.h"
 #include "engine/token.h"
 #include "google/bigtable/v2/bigtable.strata.h"
+#include "metadata/hidden_keys.h"
 #include "tablet/tablet.h"
 
 #define METHOD(NAME) \
@@ -40,7 +41,11 @@ void tab_heat_count(struct ch_env *env, const struct tab_schema *schema, struct 
     if (!tab_heat_covers(schema) || !ch_heat_count(env))
         return;
     struct base_arena arena = { 0 };
-    ch_heat_keep(env, schema->name, row, base_bytes_show(&arena, row, 100), write);
+    const char *shown = base_bytes_show(&arena, row, 100);
+    if (tab_keys_have_values(base_bytes_str(schema->name)))
+        ch_heat_keep_values(env, schema->name, row, shown, write);
+    else
+        ch_heat_keep(env, schema->name, row, shown, write);
     base_arena_free(&arena);
 }
 

@@ -1,6 +1,7 @@
 /* describe.c: tells operators how far the materialized views are. */
 #include "chassis/certificate.h"
 #include "maintainer.h"
+#include "metadata/hidden_keys.h"
 
 enum { FAILURES_MAX = 10, ASKED_AT_ONCE = 16, ASK_MS = 1000 };
 
@@ -123,12 +124,15 @@ static CH_WAITS struct base_status ask(struct listing *listing, const table_meta
     return tab_views_call(listing->server, call, arena, (void **)state);
 }
 
-/* An error may quote a value of its row. */
-static void hide_errors(view_state *state)
+/* An error may quote a value of its row, and the key of a group is made of values. */
+static void hide_values(view_state *state)
 {
-    for (size_t i = 0; i < state->n_failures; i++)
+    for (size_t i = 0; i < state->n_failures; i++) {
         state->failures[i]->error =
             ch_data_str("the error is hidden from read-only administrators");
+        if (state->failures[i]->group)
+            state->failures[i]->key = tab_key_hidden(state->failures[i]->key);
+    }
 }
 
 static void ask_views(void *arg)
@@ -147,7 +151,7 @@ static void ask_views(void *arg)
         }
         base_status_free(&status);
         if (ch_call_identity(listing->call).kind == CH_VIEWER)
-            hide_errors(state);
+            hide_values(state);
         state->name = view->name;
         state->table = view->materialized->source;
         listing->reply->views[at] = state;
