@@ -19,6 +19,14 @@ bool model_is_occupied(const struct state *s)
     return s->contents.has_settings || s->contents.index;
 }
 
+bool model_was_deleted_after(const struct state *s, uint64_t timestamp)
+{
+    for (; s->at > timestamp; s = s->before)
+        if (s->deleted && s->generation != s->before->generation)
+            return true;
+    return false;
+}
+
 bool model_is_deleted(const struct state *s)
 {
     return s->deleted && !s->fill.unfinished;

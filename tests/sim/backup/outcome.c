@@ -80,6 +80,8 @@ static void source_check(const struct job *job, int d)
 {
     const struct state *source = model_source(job, d);
     DEMAND(!source->fill.unfinished, "an unfinished database is copied");
+    DEMAND(job->kind != EXPORT || !model_was_deleted_after(job->first[d], job->work.at),
+           "a deleted database is exported");
     if (!job_fills(job))
         return;
     DEMAND(source->used, "an absent or deleted database is cloned");
@@ -123,6 +125,8 @@ static bool may_refuse(const struct job *job, int d)
         return !s->fill.unfinished && !model_is_occupied(s);
     case INDEX:
         return s->contents.index;
+    case EXPORT:
+        return job->work.at && model_was_deleted_after(model[d], job->work.at);
     case CANCEL:
         return job->status.code == BASE_NOT_FOUND;
     default:

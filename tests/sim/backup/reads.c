@@ -30,11 +30,17 @@ static CH_WAITS void lookup_check(int d, uint64_t at)
         keys = TEXT("%s%s{'path':[{'kind':'A','id':'%d'}]}", keys, k ? "," : "", k + 1);
     struct base_status status =
         ask("Lookup", d, TEXT("'keys':[%s],'readOptions':{%s}", keys, options), &reply);
+    if (at && status.code == BASE_NOT_FOUND && model_was_deleted_after(model[d], at)) {
+        probe("a read before a deletion is refused");
+        base_status_free(&status);
+        return;
+    }
     DEMAND(!base_failed(status) || (at && first->retained_since != model[d]->retained_since),
            "a lookup in d%d fails: %s", d, status.text);
     if (base_status_drop(status) != BASE_OK)
         return;
     const struct state *s = model_at(d, at ? at : (uint64_t)qry_time_us(reply->read_time));
+    DEMAND(!at || !model_was_deleted_after(first, at), "a lookup reads the deleted d%d", d);
     DEMAND(at || s->at >= first->at, "a lookup in d%d is stale", d);
     for (size_t i = 0; i < reply->n_found; i++) {
         const qry_entity *entity = reply->found[i]->entity;

@@ -194,6 +194,8 @@ extern bool committing; /* while it is set, no other commit begins and no trap s
 extern struct state *model[DATABASES]; /* the present */
 const struct state *model_at(int database, uint64_t timestamp);
 bool model_is_occupied(const struct state *state);
+/* Whether the history that leads to `s` has a deletion after the timestamp. */
+bool model_was_deleted_after(const struct state *s, uint64_t timestamp);
 bool model_is_deleted(const struct state *state);
 bool model_has_expired(int database, uint64_t timestamp);
 bool model_is_readable(int database, uint64_t timestamp);

@@ -109,6 +109,7 @@ Test(operations, random_operations_agree_with_the_model)
         "an operation waits for a transaction",
         "the txserver restarts during an operation",
         "a read sees an earlier generation",
+        "a read before a deletion is refused",
     };
     uint64_t count = seeds_count(SEEDS);
     cr_assert_eq(swarm_run(seeds_first(1), count, seed_run), 0);
