@@ -110,6 +110,16 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
     return status;
 }
 
+/* The timestamp comes from a cursor, which a client can forge. A failure closes the read. */
+static CH_WAITS struct base_status check_inherited_time(struct qry_request *request,
+                                                        struct qry_read *read)
+{
+    struct base_status status = qry_state_check_past(qry_database_of(request), read->timestamp);
+    if (base_failed(status))
+        BASE_ASSERT(qry_read_finish(request, read, &status));
+    return status;
+}
+
 struct base_status qry_read_open(struct qry_request *request, const qry_read_options *options,
                                  struct base_bytes parent, struct qry_read *read)
 {
@@ -125,7 +135,9 @@ struct base_status qry_read_open(struct qry_request *request, const qry_read_opt
     case OPTION(NEW_TRANSACTION):
         BASE_TRY(begin(request, options->new_transaction, parent, &read->begun));
         read->may_have_child = !has_read_time(options->new_transaction);
-        return open_transaction(request, read->begun, read);
+        BASE_TRY(open_transaction(request, read->begun, read));
+        return parent.len > 0 && read->hold.read_only ? check_inherited_time(request, read)
+                                                      : BASE_STATUS_OK;
     case OPTION(READ_TIME):
         read->at_given_time = true;
         return check_read_time(request, options->read_time, &read->timestamp);

@@ -165,6 +165,9 @@ static struct base_status find_parent(struct qry_transactions *all, const char *
     if (!is_token(token, database) || (token.data[1] == READ_ONLY) != beginning->read_only)
         return BASE_STATUS_OK;
     struct qry_transaction *state = state_of(all, token);
+    if (state &&
+        (strcmp(state->database, database) != 0 || state->read_only != beginning->read_only))
+        return BAD("Error parsing cursor: it is damaged");
     bool is_own = base_get_le64(token.data + 2) == all->instance;
     if (state ? state->phase >= EMPTY : is_own || seems_old(all, token.data))
         return BASE_STATUS_OK;

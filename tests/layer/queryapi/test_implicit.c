@@ -2,6 +2,7 @@
  * only the last one. The commit must still be checked against all batches. */
 #include "chassis/version.h"
 #include "numbers.h"
+#include "server/lifecycle.h"
 
 #define MORE(name) GOOGLE__DATASTORE__V1__QUERY_RESULT_BATCH__MORE_RESULTS_TYPE__##name
 #define READ_ONLY "'readOnly':{}"
@@ -149,6 +150,37 @@ BED_TEST(lost_reads_abort_the_next_batch)
     struct batch lost = read_batch(t, "", "");
     bed_restart(t);
     bed_fails(t, RUN_QUERY, BASE_ABORTED, "begin it again", QUERY, "", lost.cursor);
+}
+
+/* Returns the first batch's cursor, with its token made valid for another database or time. */
+static CH_WAITS const char *changed_cursor(struct bed *t, const char *mode, const char *database,
+                                           uint64_t timestamp)
+{
+    enum { TOKEN_AT = 2, INSTANCE_AT = 2, TIMESTAMP_AT = 18, ID_AT = 26, CHECK_AT = 58 };
+    const qry_run_query_reply *reply = bed_call(t, RUN_QUERY, QUERY, mode, "");
+    uint8_t *token = reply->batch->end_cursor.data + TOKEN_AT;
+    if (timestamp) {
+        token[INSTANCE_AT]++;
+        token[ID_AT]++;
+        base_put_le64(token + TIMESTAMP_AT, timestamp);
+    }
+    uint64_t seed = base_hash(database, strlen(database), 0x5354524154ULL);
+    base_put_le64(token + CHECK_AT, base_hash(token, CHECK_AT, seed));
+    return bed_base64(t, reply->batch->end_cursor);
+}
+
+BED_TEST(a_cursor_leads_into_no_other_database_and_no_deleted_one)
+{
+    fill(t, ENTITIES);
+    bed_fails(t, RUN_QUERY, BASE_INVALID_ARGUMENT, "cursor",
+              "{'projectId':'other','readOptions':{'newTransaction':{}},'query':{'kind':[{'name':"
+              "'A'}],'startCursor':'%s'}}",
+              changed_cursor(t, "", "other/", 0));
+    const qry_run_query_reply *then = bed_call(t, RUN_QUERY, QUERY, READ_ONLY, "");
+    bed_call(t, bed_method(qry_database_delete), "{'name':'projects/p/databases/(default)'}");
+    fill(t, ENTITIES);
+    bed_fails(t, RUN_QUERY, BASE_NOT_FOUND, "was deleted", QUERY, READ_ONLY,
+              changed_cursor(t, READ_ONLY, "p/", (uint64_t)then->batch->snapshot_version));
 }
 
 BED_TEST(a_chain_takes_the_memory_of_one_transaction)
