@@ -12,6 +12,18 @@ void model_use_inner_keys(bool use)
     model_names[0] = use ? "o.__key__" : "o.n";
 }
 
+/* The keys of the entity's own database come first. The models' projects sort before "z". */
+const struct model_key model_keys[] = {
+    { "", "", 1 }, { "", "", 2 }, { "", "", 3 }, { "", "d", 2 }, { "z", "", 1 }, { "z", "", 2 },
+};
+enum { OWN_KEYS = 3, ALL_KEYS = sizeof(model_keys) / sizeof(model_keys[0]) };
+static int key_count = OWN_KEYS;
+
+void model_use_foreign_keys(bool use)
+{
+    key_count = use ? ALL_KEYS : OWN_KEYS;
+}
+
 static const double doubles[] = { -INFINITY, -2.5, 0.0, 1.5, INFINITY, NAN };
 enum { DOUBLES = sizeof(doubles) / sizeof(doubles[0]) };
 
@@ -31,6 +43,7 @@ static struct model_value make_value(struct model *m)
     value.number = value.type == M_NULL      ? 0
                    : value.type == M_BOOLEAN ? model_pick(m, 2)
                    : value.type == M_DOUBLE  ? model_pick(m, DOUBLES)
+                   : value.type == M_KEY     ? model_pick(m, key_count)
                                              : model_pick(m, 3);
     return value;
 }
@@ -692,6 +705,14 @@ double model_number(struct model_value value)
     return value.type == M_DOUBLE ? doubles[value.number] : value.number;
 }
 
+static bool is_key(const qry_key *key, const struct model_key *expected)
+{
+    const qry_partition *partition = key->partition_id;
+    bool of_other_project = base_bytes_eq_str(ch_bytes_of(partition->project_id), "z");
+    return key->path[0]->id == expected->id && of_other_project == (*expected->project != 0) &&
+           base_bytes_eq_str(ch_bytes_of(partition->database_id), expected->database);
+}
+
 bool model_is_value(const qry_value *value, struct model_value expected)
 {
     int n = expected.number;
@@ -711,7 +732,7 @@ bool model_is_value(const qry_value *value, struct model_value expected)
     case VALUE(GEO_POINT_VALUE):
         return expected.type == M_POINT && value->geo_point_value->latitude == n;
     case VALUE(KEY_VALUE):
-        return expected.type == M_KEY && value->key_value->path[0]->id == n + 1;
+        return expected.type == M_KEY && is_key(value->key_value, &model_keys[n]);
     default:
         return false;
     }

@@ -11,6 +11,8 @@ enum { MODEL_PROPERTIES = 4, MODEL_VALUES = 3, MODEL_RESULTS = 4000 };
 extern const char *model_names[MODEL_PROPERTIES]; /* in their order; the first is nested */
 /* Names the first property o.__key__. Its keys are then those of entity values. */
 void model_use_inner_keys(bool use);
+/* Lets key values name other databases too. That needs feature level 8. */
+void model_use_foreign_keys(bool use);
 
 /* In the public order. Within a type values are ordered by their number. */
 enum model_type { M_NONE, M_NULL, M_NUMBER, M_BOOLEAN, M_TEXT, M_DOUBLE, M_POINT, M_KEY };
@@ -19,6 +21,12 @@ struct model_value {
     int number;
     bool other; /* another form of the same value: a timestamp, a blob, -0.0 */
 };
+/* The number of an M_KEY value is its place in this list. An empty project is the request's. */
+struct model_key {
+    const char *project, *database;
+    int id;
+};
+extern const struct model_key model_keys[];
 struct model_element {
     const char *kind;
     int id;

@@ -27,6 +27,14 @@ static void put_double(struct base_buf *out, double value, bool other)
         base_buf_printf(out, "%s%.1f", value == 0 && other ? "-" : "", value);
 }
 
+static void put_key_value(struct base_buf *out, const struct model_key *key)
+{
+    base_buf_printf(out,
+                    "{'partitionId':{'projectId':'%s','databaseId':'%s'},"
+                    "'path':[{'kind':'Z','id':'%d'}]}",
+                    key->project, key->database, key->id);
+}
+
 static void put_value(struct base_buf *out, struct model_value value)
 {
     int n = value.number;
@@ -56,7 +64,9 @@ static void put_value(struct base_buf *out, struct model_value value)
         base_buf_printf(out, "{'geoPointValue':{'latitude':%d,'longitude':%d}}", n, -n);
         break;
     default:
-        base_buf_printf(out, "{'keyValue':{'path':[{'kind':'Z','id':'%d'}]}}", n + 1);
+        base_buf_put_str(out, "{'keyValue':");
+        put_key_value(out, &model_keys[n]);
+        base_buf_put_str(out, "}");
     }
 }
 
@@ -86,11 +96,13 @@ static void put_inner_keys(struct base_buf *out, const struct model_entity *enti
     struct model_entity others = { 0 };
     base_buf_put_str(out, "'o':{'arrayValue':{'values':[{'entityValue':{}}");
     for (int i = 0; i < (entity->counts[0] < 0 ? 1 : entity->counts[0]); i++)
-        if (values[i].type == M_KEY)
-            base_buf_printf(out, ",{'entityValue':{'key':{'path':[{'kind':'Z','id':'%d'}]}}}",
-                            values[i].number + 1);
-        else
+        if (values[i].type == M_KEY) {
+            base_buf_put_str(out, ",{'entityValue':{'key':");
+            put_key_value(out, &model_keys[values[i].number]);
+            base_buf_put_str(out, "}}");
+        } else {
             others.values[0][others.counts[0]++] = values[i];
+        }
     base_buf_put_str(out, others.counts[0] ? "]}},'o.__key__':" : "]}}");
     if (others.counts[0])
         put_property(out, &others, 0);

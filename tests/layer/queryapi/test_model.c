@@ -212,8 +212,9 @@ BED_TEST(random_queries_agree_with_the_model)
     FOR_SEEDS (seed, 1, ROUNDS) {
         start_over(w, t, seed, 77);
         model_use_inner_keys(seed % 2 == 0);
-        if (seed % 2 == 0)
-            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));
+        model_use_foreign_keys(seed > 1);
+        if (seed > 1)
+            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("8"));
         for (; w->model.count < MODEL_ENTITIES; w->model.count++) {
             model_make_entity(&w->model, &w->model.entities[w->model.count], w->model.count + 1);
             store(w, w->model.count);

@@ -218,8 +218,9 @@ BED_TEST(pages_are_the_same_with_and_without_indexes)
         snprintf(w->project, sizeof(w->project), "p%" PRIu64, seed);
         t->store.seed = seed;
         model_use_inner_keys(seed % 2 == 0);
-        if (seed % 2 == 0)
-            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("6"));
+        model_use_foreign_keys(seed > 1);
+        if (seed > 1)
+            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("8"));
         store_entities(w);
         ((struct qry_config *)t->server->config)->statistics_every = 0;
         for (int done = 0; done < QUERIES; done += check_query(w)) {

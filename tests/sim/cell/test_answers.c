@@ -306,6 +306,7 @@ static void run_seed(uint64_t seed)
     memset(&world, 0, sizeof(world));
     world.crashes = seed % 5 >= 3;
     model_use_inner_keys(seed % 7 < 2);
+    model_use_foreign_keys(true);
     cell_watch();
     cell_begin(seed, &options);
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
