@@ -136,6 +136,11 @@ const target = { entityValue: { key: { path: [{ kind: 'Note', id: 1 }] } } };
 const addLink = () => post('commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: { path: [{ kind: 'Link', id: 1 }] }, properties: { target } } }] });
 const byInnerKey = async () => (await post('runQuery', { gqlQuery: { queryString: 'SELECT target.__key__ FROM Link' } })).batch?.entityResults?.map(found => found.entity);
 
+// Level 8: the index row of a key of another database, and the state of its backfill. Older archives have no such entity.
+const elsewhere = { keyValue: { partitionId: { projectId: 'users', databaseId: 'other' }, path: [{ kind: 'Note', id: 1 }] } };
+const addForeignKey = () => post('commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: { path: [{ kind: 'Import', id: 1 }] }, properties: { elsewhere } } }] });
+const byForeignKey = async () => (await post('runQuery', { gqlQuery: { queryString: 'SELECT elsewhere FROM Import' } })).batch?.entityResults?.map(found => found.entity);
+
 // Level 4: the audit log. The command fails at an earlier level, whose archives lack this question.
 const audited = () => `${spawnSync(`${bin}/strata`, ['audit', '--json', '--resource', 'strata entity-groups']).stdout}`.split('\n').filter(Boolean)
   .map(line => JSON.parse(line)).map(({ sequence, time, details }) => [sequence, time, details]);
@@ -228,6 +233,7 @@ async function answers() {
     byCompositeIndex: await keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
     byUser: await byUser(),
     byInnerKey: await byInnerKey(),
+    byForeignKey: await byForeignKey(),
     audited: audited(),
     deleted: true, // marks an archive that has makeDeleted's copies
     ended: true, // marks an archive that has makeEnded's range
@@ -276,6 +282,7 @@ async function write(folder) {
   await makeAccounts();
   await addUser();
   await addLink();
+  await addForeignKey();
   await makeEnded(folder);
   await transfer(8);
   await makeHistory();

@@ -28,6 +28,7 @@ struct reading {
     struct qry_work what;
     struct qry_fill *fills;         /* of each part that is a database */
     struct bak__table_fill *tables; /* of each other part */
+    bool *reindexed; /* NULL in the first pass. In the second, these parts are read again. */
 };
 
 static enum qry_action action_of(const struct bak_restore *restore)
@@ -69,11 +70,17 @@ static size_t stripes_of(const struct reading *r, const bak_part *part)
     return part->table ? MAX(1, MIN(BAK__WORKERS, part->chunks.len / BAK__DIGEST / least)) : 1;
 }
 
+static bool has_next_chunk(const struct reading *r)
+{
+    return r->turn * BAK__DIGEST < r->parts[r->part]->chunks.len &&
+           (!r->reindexed || r->reindexed[r->part]);
+}
+
 /* It leaves the reading to the sink, so that the workers do that side by side. */
 static struct base_status chunk_choose(void *self, struct qry_page *page)
 {
     struct reading *r = self;
-    for (; r->part < r->count && r->turn * BAK__DIGEST >= r->parts[r->part]->chunks.len; r->part++)
+    for (; r->part < r->count && !has_next_chunk(r); r->part++)
         r->turn = 0;
     page->last = r->part == r->count;
     if (page->last)
@@ -107,6 +114,8 @@ static CH_WAITS struct base_status rows_take(struct reading *r, const struct chu
     if (r->parts[chunk->part]->table)
         return r->cell ? bak__table_page(&r->tables[chunk->part], page, chunk->begins_stripe)
                        : BASE_STATUS_OK;
+    if (r->reindexed)
+        return qry_fill_reindex_page(&r->fills[chunk->part], page);
     BASE_TRY(qry_fill_page_check(page));
     return r->cell ? qry_fill_page(&r->fills[chunk->part], page) : BASE_STATUS_OK;
 }
@@ -131,6 +140,23 @@ static CH_WAITS struct base_status read_parts(struct reading *r)
         r->work.run.total += r->parts[i]->rows;
         r->work.run.total_bytes += r->parts[i]->bytes;
     }
+    return qry_run_pages(&r->work.run, (struct qry_stage){ chunk_choose, r },
+                         (struct qry_stage){ chunk_take, r }, BAK__WORKERS);
+}
+
+/* Reads the databases again whose fills ask for a second pass. */
+static CH_WAITS struct base_status reindex_parts(struct reading *r)
+{
+    bool any = false;
+    r->reindexed = BASE_NEW_ARRAY(&r->work.run.arena, bool, r->count);
+    for (size_t i = 0; i < r->count; i++) {
+        if (!r->parts[i]->table)
+            BASE_TRY(qry_fill_end_pages(&r->fills[i], &r->reindexed[i]));
+        any |= r->reindexed[i];
+    }
+    if (!any)
+        return BASE_STATUS_OK;
+    r->part = r->turn = 0;
     return qry_run_pages(&r->work.run, (struct qry_stage){ chunk_choose, r },
                          (struct qry_stage){ chunk_take, r }, BAK__WORKERS);
 }
@@ -293,6 +319,7 @@ static CH_WAITS struct base_status restore_all(struct reading *r, const bak_mani
      * marks are removed, because --resume needs those. */
     BASE_TRY(resources_write(r, manifest, &restored));
     BASE_TRY(read_parts(r));
+    BASE_TRY(reindex_parts(r));
     restored.has_rows = true;
     BASE_TRY(resources_write(r, manifest, &restored));
     for (size_t i = 0; i < r->count; i++)

@@ -12,7 +12,10 @@
  * 5. A run can outlive a recovery, which loses acknowledged commits. So it looks up the first and
  *    the last row of each commit before it finishes.
  * 6. Removing the mark is the last step. The repair of indexes and the listing for background work
- *    come before it, so a run that ends early leaves work that the next run finishes. */
+ *    come before it, so a run that ends early leaves work that the next run finishes.
+ * 7. The index rows fit the entities when the database goes live. Copied rows do not fit if a key
+ *    of another database names the destination, or if the cluster is below the feature level of
+ *    such keys' rows. A second pass over the source's entities then replaces those rows. */
 #ifndef QUERYAPI_FILL_H
 #define QUERYAPI_FILL_H
 
@@ -39,6 +42,9 @@ struct qry_fill {
     size_t last_count;
     struct txn_key *probes; /* invariant 5 */
     size_t probe_count;
+    bool is_clone;        /* The source is in this cluster, so its rows prove their level. */
+    bool met_foreign_key; /* A page had a key in the long form (entity/rows.h). */
+    bool met_own_name;    /* Such a key named the destination. */
 
     /* ---- The caller may set these too. ---- */
     /* Changes a row before it is written, and before `moves` does. `database` is the destination,
@@ -59,6 +65,12 @@ struct base_status qry_fill_page_check(const struct qry_page *page) BASE_MUST_CH
 /* A sink for pages of struct txn_row, each in the order of keys. It commits the pages of a series
  * in their order. NOT_FOUND: the run is fenced. */
 struct base_status qry_fill_page(void *fill, struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
+/* Call it after the last page. If it sets *needed, give qry_fill_reindex_page at least all pages
+ * that have entities, in any order, before finishing (invariant 7). */
+struct base_status qry_fill_end_pages(struct qry_fill *fill, bool *needed) CH_WAITS BASE_MUST_CHECK;
+/* A sink like qry_fill_page. Its pages do not count as progress. */
+struct base_status qry_fill_reindex_page(void *fill,
+                                         struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
 /* The database becomes live. DATA_LOSS: rows that were written are gone. */
 struct base_status qry_fill_finish(struct qry_fill *fill) CH_WAITS BASE_MUST_CHECK;
 /* Call it after a failure. It ends a staged generation, and unmarks a database that is empty. */

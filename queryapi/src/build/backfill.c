@@ -8,8 +8,9 @@
 #include "chassis/version.h"
 #include "checker/partial.h"
 #include "entity/rows.h"
+#include "index/long_form.h"
 
-enum { BACKFILLS = 2, WAIT_MS_MIN = 5, WAIT_MS_MAX = 500 };
+enum { BACKFILLS = 3, WAIT_MS_MIN = 5, WAIT_MS_MAX = 500 };
 
 static const struct backfill {
     enum qry_extra extra;
@@ -20,6 +21,8 @@ static const struct backfill {
     { QRY_USERS, QRY_USERS_INDEX, QRY_USERS_LEVEL, "users", "a filter on a user" },
     { QRY_INNER_KEYS, QRY_INNER_KEYS_INDEX, QRY_INNER_KEYS_LEVEL, "keys in entity values",
       "a query on the key of an entity value" },
+    { QRY_FOREIGN_KEYS, QRY_FOREIGN_KEYS_INDEX, QRY_FOREIGN_KEYS_LEVEL, "keys of other databases",
+      "a filter on a key of another database" },
 };
 
 static const struct backfill *backfill_of(uint64_t id)
@@ -33,18 +36,30 @@ static const struct backfill *backfill_of(uint64_t id)
 static const struct qry_index *state_of(const struct qry_definitions *definitions,
                                         const struct backfill *b)
 {
+    if (b->extra == QRY_FOREIGN_KEYS)
+        return definitions->foreign_keys;
     return b->extra == QRY_USERS ? definitions->users : definitions->inner_keys;
 }
 
-/* A backfill that has begun proves its level, and so the lower ones. */
+unsigned qry_extras_of_level(const struct qry_server *server)
+{
+    unsigned extras = 0;
+    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++)
+        if (ch_cell_level(server->env) >= b->level)
+            extras |= b->extra;
+    return extras;
+}
+
+/* A backfill that has begun proves its level, and so the lower ones. The level alone does not
+ * change the form of foreign keys, because readers must know that form from what is stored. */
 unsigned qry_extras_indexed(const struct qry_server *server,
                             const struct qry_definitions *definitions)
 {
-    unsigned extras = 0, so_far = 0;
+    unsigned extras = qry_extras_of_level(server) & ~QRY_FOREIGN_KEYS, so_far = 0;
     for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++) {
         so_far |= b->extra;
-        if (ch_cell_level(server->env) >= b->level || (definitions && state_of(definitions, b)))
-            extras = so_far;
+        if (state_of(definitions, b))
+            extras |= so_far;
     }
     return extras;
 }
@@ -82,7 +97,7 @@ static CH_WAITS struct base_status begin(struct qry_request *request, const stru
 struct base_status qry_backfills_offer(struct qry_request *request,
                                        const struct qry_definitions *definitions, unsigned extras)
 {
-    extras &= qry_extras_indexed(request->server, NULL);
+    extras &= qry_extras_of_level(request->server);
     for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++)
         if ((extras & b->extra) && !state_of(definitions, b))
             BASE_TRY(begin(request, b));
@@ -152,9 +167,17 @@ bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions
     return true;
 }
 
-void qry_backfills_spare(struct txn_commit *commit, struct base_arena *arena)
+static struct txn_write ready_row(struct base_bytes key, uint64_t id, struct base_arena *arena)
 {
-    const struct qry_index users = { .id = QRY_USERS_INDEX, .state = QRY_INDEX_READY };
+    const struct qry_index ready = { .id = id, .state = QRY_INDEX_READY };
+    return (struct txn_write){
+        .key.key = key, .value = ch_proto_bytes(arena, &qry_index_to_proto(&ready, arena)->base)
+    };
+}
+
+void qry_backfills_spare(struct txn_commit *commit, unsigned extras, struct base_arena *arena)
+{
+    BASE_ASSERT((extras & QRY_USERS) && (extras & QRY_INNER_KEYS));
     struct txn_range *ranges =
         BASE_NEW_ARRAY(arena, struct txn_range, commit->read_range_count + NEW_RANGES);
     struct txn_write *writes =
@@ -167,10 +190,10 @@ void qry_backfills_spare(struct txn_commit *commit, struct base_arena *arena)
     memcpy(writes, commit->writes, commit->write_count * sizeof(*writes));
     writes[commit->write_count++] =
         (struct txn_write){ .key = qry_version_key(), .value = QRY_VERSION_KEYS_READY };
-    writes[commit->write_count++] =
-        (struct txn_write){ .key.key = QRY_USERS_ROW,
-                            .value =
-                                ch_proto_bytes(arena, &qry_index_to_proto(&users, arena)->base) };
+    writes[commit->write_count++] = ready_row(QRY_USERS_ROW, QRY_USERS_INDEX, arena);
+    if (extras & QRY_FOREIGN_KEYS)
+        writes[commit->write_count++] =
+            ready_row(QRY_FOREIGN_KEYS_ROW, QRY_FOREIGN_KEYS_INDEX, arena);
     commit->writes = writes;
 }
 
@@ -223,8 +246,10 @@ static CH_WAITS struct base_status catch_up(struct qry_request *request, struct 
     const struct qry_index *state = state_of(definitions, b);
     if (!state)
         BASE_TRY(ch_level_needed(request->server->env, b->level, b->query));
+    struct qry_definitions as_if_ready = *definitions; /* which demand the rows that it needs */
+    as_if_ready.complete |= b->extra;
     if (!writes && (!state || read->in_transaction || read->at_given_time))
-        BASE_TRY(qry_check_small(qry_database_of(request), definitions, read->timestamp, &rows));
+        BASE_TRY(qry_check_small(qry_database_of(request), &as_if_ready, read->timestamp, &rows));
     if (rows == QRY_SNAPSHOT_EMPTY || (rows == QRY_SNAPSHOT_COMPLETE && read->at_given_time))
         return BASE_STATUS_OK;
     if (read->at_given_time)
@@ -247,8 +272,8 @@ static CH_WAITS struct base_status catch_up(struct qry_request *request, struct 
                             b->values);
 }
 
-static CH_WAITS struct base_status need(struct qry_request *request, struct qry_read *read,
-                                        const struct backfill *b)
+struct base_status qry_definitions_of_read(struct qry_request *request, struct qry_read *read,
+                                           struct qry_definitions **out)
 {
     struct qry_definitions *definitions;
     uint64_t version;
@@ -263,6 +288,15 @@ static CH_WAITS struct base_status need(struct qry_request *request, struct qry_
         BASE_TRY(qry_definitions_read(request->server->txn, request->database, read->timestamp,
                                       request->deadline, &definitions));
     }
+    *out = definitions;
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status need(struct qry_request *request, struct qry_read *read,
+                                        const struct backfill *b)
+{
+    struct qry_definitions *definitions;
+    BASE_TRY(qry_definitions_of_read(request, read, &definitions));
     struct base_status status =
         definitions->complete & b->extra ? BASE_STATUS_OK : catch_up(request, read, definitions, b);
     qry_definitions_drop(definitions);
@@ -338,12 +372,20 @@ struct base_status qry_entries_to_build(const struct qry_server *server,
                                         struct qry_entries *out)
 {
     const struct backfill *b = backfill_of(ids[0]);
+    const struct qry_index *indexes = definitions->indexes;
+    unsigned extras = qry_extras_indexed(server, definitions);
     if (b)
-        return qry_entries_of_extra(entity, b->extra, definitions->indexes, definitions->count,
-                                    arena, out);
-    return qry_entries_of_index(entity, qry_extras_indexed(server, definitions),
-                                definitions->indexes, definitions->count, ids, id_count, arena,
-                                out);
+        BASE_TRY(qry_entries_of_extra(entity, b->extra, extras, indexes, definitions->count, arena,
+                                      out));
+    else
+        BASE_TRY(qry_entries_of_index(entity, extras, indexes, definitions->count, ids, id_count,
+                                      arena, out));
+    /* Every build writes the long form. It converts the entity's other rows too, because a join of
+     * two indexes would miss an entity that had a different form in each. */
+    if (qry_foreign_form_of(definitions) == QRY_FOREIGN_MIXED &&
+        (out->count > 0 || ids[0] == QRY_FOREIGN_KEYS_INDEX))
+        return qry_entries_add_long_form(entity, indexes, definitions->count, arena, out);
+    return BASE_STATUS_OK;
 }
 
 /* The walk and the commits beside it have rewritten every row that is not stale. The walk has ended

@@ -1,10 +1,11 @@
 /* backfill.h: gives older entities the index rows of extras (index/extras.h). App Engine users are
  * indexed from feature level 4 on, and inner keys from level 6. Earlier releases neither write nor
- * delete their rows.
+ * delete their rows. From level 8 on, a backfill replaces the rows of foreign keys
+ * (foreign_keys.h).
  *
  * A backfill is built like an index over all kinds, once a database. A query that needs it starts
  * it, and so does a count of statistics that meets such a value. A database that gets its first
- * entity at level 6 needs none: that commit also stores both backfills as ready.
+ * entity at level 6 or later needs none of its level: that commit also stores them as ready.
  *
  * 1. A server that has not heard of the level yet sees the backfill in the definitions. So every
  *    commit after its start writes the rows, and when it is ready they are complete.
@@ -15,7 +16,7 @@
  *    every fill. And it ends by deleting the stale rows.
  * 4. A backfill pauses while a composite index is built.
  * 5. Only a commit that has the absence of all entities and index rows in its read set stores the
- *    backfills as ready without running them. A fill replaces both states with those of its
+ *    backfills as ready without running them. A fill replaces the states with those of its
  *    source. */
 #ifndef QUERYAPI_BACKFILL_H
 #define QUERYAPI_BACKFILL_H
@@ -23,17 +24,19 @@
 #include "index/entries.h"
 #include "request/reads.h"
 
-/* The extras whose rows entities get. `definitions` may be NULL. */
+/* The extras that the feature level allows. */
+unsigned qry_extras_of_level(const struct qry_server *server);
+/* The extras whose rows entities get. */
 unsigned qry_extras_indexed(const struct qry_server *server,
                             const struct qry_definitions *definitions);
-static inline bool qry_users_are_indexed(const struct qry_server *server)
-{
-    return qry_extras_indexed(server, NULL) & QRY_USERS;
-}
 /* Starts those backfills of `extras` that the level allows and that have never begun. */
 struct base_status qry_backfills_offer(struct qry_request *request,
                                        const struct qry_definitions *definitions,
                                        unsigned extras) CH_WAITS BASE_MUST_CHECK;
+/* The definitions of the read's snapshot, which this fixes. */
+struct base_status qry_definitions_of_read(struct qry_request *request, struct qry_read *read,
+                                           struct qry_definitions **definitions) CH_WAITS
+    BASE_MUST_CHECK;
 /* Makes sure that the read sees all rows of `extras` in a kind. If it would not, this waits for the
  * backfill and moves the read behind it, a read-write transaction by way of qry_read_finish.
  * ABORTED: a read-only one cannot move. FAILED_PRECONDITION: nor can a read at a given time, or the
@@ -49,9 +52,10 @@ struct base_status qry_backfills_need(struct qry_request *request, struct qry_re
  * feature level at any wait. */
 bool qry_is_new(struct qry_request *request, struct qry_definitions *definitions,
                 uint64_t timestamp) CH_WAITS;
-/* Makes a commit to a new database store all backfills as ready. The commit has read the version
- * row, at the timestamp of qry_is_new. Its ranges and writes are copied into `arena`. */
-void qry_backfills_spare(struct txn_commit *commit, struct base_arena *arena);
+/* Makes a commit to a new database store the backfills of `extras` as ready. The commit has read
+ * the version row, at the timestamp of qry_is_new. Its ranges and writes are copied into
+ * `arena`. */
+void qry_backfills_spare(struct txn_commit *commit, unsigned extras, struct base_arena *arena);
 
 /* ---- for builds ---- */
 bool qry_is_backfill(uint64_t id);
@@ -60,7 +64,8 @@ const struct qry_index *qry_backfill_next(const struct qry_definitions *definiti
 /* The backfill with the id and the `since` of `of`, or NULL. */
 const struct qry_index *qry_backfill_find(const struct qry_definitions *definitions,
                                           const struct qry_index *of);
-/* The rows that a build writes for an entity. `ids`: composite indexes, or one backfill. */
+/* The rows that a build writes for an entity, or deletes if they are outdated. `ids`: composite
+ * indexes, or one backfill. */
 struct base_status qry_entries_to_build(const struct qry_server *server,
                                         const struct qry_definitions *definitions,
                                         const uint64_t *ids, size_t id_count,

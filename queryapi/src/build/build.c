@@ -64,6 +64,7 @@ struct batch {
     uint64_t read_at;
     struct txn_write *writes;
     size_t write_count, entity_bytes, entry_bytes;
+    int64_t grown;      /* bytes that the writes add to the database */
     size_t page_bytes;  /* of memory, if the values are the page's */
     bool blamed;        /* a single entity caused the failure */
     const qry_key *key; /* of the last entity */
@@ -120,11 +121,15 @@ static struct base_status add_entries(const struct walk *walk, struct batch *bat
     for (size_t k = 0; k < entries.count; k++) {
         const struct qry_entry *entry = &entries.items[k];
         BASE_GROW(&batch->arena, batch->writes, batch->write_count);
-        batch->writes[batch->write_count++] =
-            (struct txn_write){ .key = { batch->keys[i].group,
-                                         base_bytes_dup(&batch->arena, entry->key) },
-                                .value = base_bytes_dup(&batch->arena, entry->value) };
-        batch->entry_bytes += entry->key.len + entry->value.len;
+        batch->writes[batch->write_count++] = (struct txn_write){
+            .key = { batch->keys[i].group, base_bytes_dup(&batch->arena, entry->key) },
+            .value =
+                entry->outdated ? BASE_BYTES_EMPTY : base_bytes_dup(&batch->arena, entry->value),
+            .is_delete = entry->outdated
+        };
+        int64_t bytes = (int64_t)(entry->key.len + entry->value.len);
+        batch->entry_bytes += (size_t)bytes;
+        batch->grown += entry->outdated ? -bytes : bytes;
     }
     return qry_memory_count(&batch->request, batch->page_bytes + batch->arena.bytes + arena->bytes);
 }
@@ -162,7 +167,7 @@ static CH_WAITS struct base_status write_batch(struct walk *walk, struct batch *
         qry_write(request->server, request->database, commit, request->deadline);
     if (!base_failed(status)) {
         ch_usage_add(CH_INDEX_ENTRIES, (int64_t)batch->write_count);
-        ch_usage_add(CH_BYTES_GROWN, (int64_t)batch->entry_bytes);
+        ch_usage_add(CH_BYTES_GROWN, batch->grown);
     }
     batch->blamed = status.code == BASE_INVALID_ARGUMENT && batch->count == 1;
     return batch->blamed

@@ -22,6 +22,7 @@
 #include "build.h"
 #include "chassis/background.h"
 #include "chassis/event.h"
+#include "foreign_keys.h"
 #include "request/databases.h"
 #include "request/stall.h"
 
@@ -209,8 +210,10 @@ static CH_WAITS struct base_status do_all(struct build *b)
         }
         const struct qry_index *next = choose(b);
         b->progress.removing = next && next->state != QRY_INDEX_BUILDING;
-        if (!next)
+        if (!next) {
+            BASE_TRY(qry_foreign_keys_begin(&b->request, b->definitions));
             return note.found ? take_note_off(&b->request, note.timestamp) : BASE_STATUS_OK;
+        }
         BASE_TRY(next->state == QRY_INDEX_BUILDING ? build_one(b, *next) : clear_away(b, *next));
     }
 }

@@ -138,7 +138,9 @@ struct base_status qry_builds_resume(struct build *b, const struct qry_index *in
     BASE_TRY(read_checkpoint(&b->request, index, &stored));
     ch_time now = ch_now(b->request.server->env);
     if (!qry_sharing_has(&progress->indexes, index)) {
-        if (qry_is_backfill(progress->indexes.ids[0]) && index->id != QRY_INNER_KEYS_INDEX)
+        uint64_t last = progress->indexes.ids[0];
+        bool follows = qry_is_backfill(index->id) && index->id < last; /* so that one has ended */
+        if (qry_is_backfill(last) && !follows)
             encode(progress, false, &b->paused);
         struct checkpoint paused = decode(base_buf_bytes(&b->paused), index);
         move_to(progress, &paused);

@@ -170,7 +170,8 @@ bool qry_entries_demanded(const struct qry_definitions *definitions, struct base
         !is_complete(entity->key) || !has_sound_values(entity) ||
         !base_bytes_eq(qry_row_of(arena, entity->key).key, row))
         return false;
-    qry_entries_of_stored(entity, definitions->indexes, definitions->count, arena, entries);
+    qry_entries_of_stored(entity, qry_foreign_form_of(definitions), definitions->indexes,
+                          definitions->count, arena, entries);
     qry_entries_settle(entries, definitions->complete);
     return true;
 }

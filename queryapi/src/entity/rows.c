@@ -6,7 +6,8 @@
 
 enum { ID = 1, NAME = 2 };
 enum { TAG_NULL = 1, TAG_INTEGER, TAG_BOOLEAN, TAG_STRING, TAG_DOUBLE, TAG_POINT, TAG_KEY };
-enum { USER_MARK = 0xff }; /* after TAG_POINT */
+enum { USER_MARK = 0xff };    /* after TAG_POINT */
+enum { FOREIGN_MARK = 0xff }; /* after TAG_KEY */
 
 /* ---- paths ---- */
 
@@ -178,6 +179,35 @@ void qry_put_value(struct base_buf *out, const qry_value *value)
     }
 }
 
+bool qry_key_is_foreign(const qry_key *key, const qry_partition *home)
+{
+    const qry_partition *its = key->partition_id;
+    if (!home || !its || its->project_id.len == 0)
+        return false;
+    return !base_bytes_eq(ch_bytes_of(its->project_id), ch_bytes_of(home->project_id)) ||
+           !base_bytes_eq(ch_bytes_of(its->database_id), ch_bytes_of(home->database_id));
+}
+
+void qry_put_foreign_prefix(struct base_buf *out, struct base_bytes project,
+                            struct base_bytes database)
+{
+    base_buf_put_u8(out, TAG_KEY);
+    base_buf_put_u8(out, FOREIGN_MARK);
+    base_buf_put_ordered(out, project);
+    base_buf_put_ordered(out, database);
+}
+
+void qry_put_value_in(struct base_buf *out, const qry_value *value, const qry_partition *home)
+{
+    if (value->value_type_case != VALUE(KEY_VALUE) || !qry_key_is_foreign(value->key_value, home)) {
+        qry_put_value(out, value);
+        return;
+    }
+    const qry_partition *its = value->key_value->partition_id;
+    qry_put_foreign_prefix(out, ch_bytes_of(its->project_id), ch_bytes_of(its->database_id));
+    put_key_value(out, value->key_value);
+}
+
 void qry_put_type_end(struct base_buf *out, struct base_bytes plain)
 {
     bool point = plain.data[0] == TAG_POINT && plain.data[1] != USER_MARK;
@@ -230,12 +260,20 @@ static bool take_ordered(struct base_bytes *in, uint8_t flip)
     }
 }
 
-/* A key value: namespace, elements, 00 00. */
+/* `in` is behind the tag of a key. True: the key has the long form, whose mark is now taken. */
+static bool take_foreign_mark(struct base_bytes *in, uint8_t flip)
+{
+    return in->len > 0 && (in->data[0] ^ flip) == FOREIGN_MARK && take_fixed(in, 1);
+}
+
+/* A key value: in the long form the project and the database, then namespace, elements, 00 00. */
 static bool take_key_value(struct base_bytes *in, uint8_t flip)
 {
     uint8_t tag;
-    if (!take_ordered(in, flip))
-        return false;
+    int names = take_foreign_mark(in, flip) ? 3 : 1;
+    for (int i = 0; i < names; i++)
+        if (!take_ordered(in, flip))
+            return false;
     for (;;) {
         if (in->len >= 2 && (in->data[0] ^ flip) == 0 && (in->data[1] ^ flip) == 0)
             return take_fixed(in, 2);
@@ -329,6 +367,9 @@ static bool decode_text(struct base_bytes *in, struct base_arena *arena, qry_val
 static bool decode_key(struct base_bytes *in, struct base_arena *arena, qry_value *value)
 {
     qry_partition *partition = DS_NEW(arena, PartitionId, partition_id);
+    if (take_foreign_mark(in, 0) && (!take_string(in, arena, &partition->project_id) ||
+                                     !take_string(in, arena, &partition->database_id)))
+        return false;
     if (!take_string(in, arena, &partition->namespace_id) || in->len < 2)
         return false;
     struct base_bytes path = base_bytes(in->data, in->len - 2);
@@ -393,6 +434,17 @@ void qry_put_space(struct base_buf *out, enum qry_row_space space, struct base_b
 {
     base_buf_put_u8(out, (uint8_t)space);
     base_buf_put_ordered(out, name_space);
+}
+
+struct base_bytes qry_foreign_key_of_row(struct base_bytes row)
+{
+    enum { NAMES = 3 }; /* the namespace, the kind and the property */
+    uint8_t space;
+    bool good = take_u8(&row, 0, &space) && space == QRY_ROWS_PROPERTY;
+    for (int i = 0; good && i < NAMES; i++)
+        good = take_ordered(&row, 0);
+    good = good && row.len >= 2 && row.data[0] == TAG_KEY && row.data[1] == FOREIGN_MARK;
+    return good ? row : BASE_BYTES_EMPTY;
 }
 
 void qry_put_entity_row(struct base_buf *out, const qry_key *key)

@@ -11,6 +11,7 @@
  *   'C' index-id ns ancestor component… path
  *                                          the same in an ancestor index; the ancestor is ended
  *   'M' 'V', 'M' 'X' index-id              the index definitions' version, and each definition
+ *   'M' 'U'                                the state of the backfill of foreign keys
  *   'M' 'W'                                the database's settings
  *   'M' 'T'                                rewritten to settle a commit's outcome (outcome.c)
  *
@@ -30,7 +31,13 @@
  * value: one tag byte and the ordered form. Tags follow the public type order: null < integer,
  * timestamp < boolean < string, blob < double < geo point < user < key. A user (user.h) has the geo
  * point's tag and then FF, with which no latitude begins. Values are self-delimiting, so a
- * descending component is simply its bitwise complement. */
+ * descending component is simply its bitwise complement.
+ *
+ * key value: the *short form* is the tag, the namespace and the ended path. It does not name the
+ * database, so a clone or a restore under another name can copy the rows. A *foreign* key names
+ * another project or database than the key of its entity does. Its *long form* has FF, the project
+ * and the database behind the tag. No namespace begins with FF, so long forms sort behind all short
+ * ones. index/extras.h says which form a foreign key has. */
 #ifndef QUERYAPI_ROWS_H
 #define QUERYAPI_ROWS_H
 
@@ -47,8 +54,16 @@ enum qry_row_space {
 /* ---- values ---- */
 /* Appends the ordered form of an indexable value. Arrays and entities other than users have none:
  * asserts. Timestamps are in microseconds. Strings and blobs are ordered together, by bytes. A key
- * value has its partition's namespace and its path, ended. */
+ * value gets the short form. */
 void qry_put_value(struct base_buf *out, const qry_value *value);
+/* Whether the key names another project or database than `home`. A key without a project does not,
+ * and none does if `home` is NULL. */
+bool qry_key_is_foreign(const qry_key *key, const qry_partition *home);
+/* Like qry_put_value, but a key that is foreign to `home` gets the long form. */
+void qry_put_value_in(struct base_buf *out, const qry_value *value, const qry_partition *home);
+/* Appends what the long forms of all keys of this database begin with. */
+void qry_put_foreign_prefix(struct base_buf *out, struct base_bytes project,
+                            struct base_bytes database);
 /* Appends the least bytes behind all values of the type of `plain`, an ascending form. */
 void qry_put_type_end(struct base_buf *out, struct base_bytes plain);
 /* Appends `plain` complemented, so that it sorts the other way round. */
@@ -67,7 +82,7 @@ struct qry_number {
 bool qry_peek_number(struct base_bytes in, bool descending,
                      struct qry_number *number) BASE_MUST_CHECK;
 /* A value from its ascending form, as projections return it: timestamps as integers, strings and
- * blobs told apart by UTF-8. */
+ * blobs told apart by UTF-8. A key in the short form gets no project and no database. */
 bool qry_value_decode(struct base_bytes plain, struct base_arena *arena,
                       qry_value **value) BASE_MUST_CHECK;
 
@@ -76,6 +91,9 @@ bool qry_value_decode(struct base_bytes plain, struct base_arena *arena,
 size_t qry_ordered_len(struct base_bytes in);
 /* Whether `in` begins with the ordered form of a kind of statistics. */
 bool qry_begins_with_statistic(struct base_bytes in);
+/* If `row` is a 'P' row of a key in the long form, this returns it from that value on. Otherwise
+ * the result is empty. */
+struct base_bytes qry_foreign_key_of_row(struct base_bytes row);
 void qry_put_entity_row(struct base_buf *out, const qry_key *key);
 /* Prefix of all rows of a space and namespace: 'E' ns, 'K' ns kind, 'P' ns kind property. */
 void qry_put_space(struct base_buf *out, enum qry_row_space space, struct base_bytes name_space);

@@ -11,10 +11,22 @@ struct qry_value_seen {
     UT_hash_handle hh;
 };
 
-static void put_form(struct base_buf *out, const qry_value *value);
+static void put_form(struct base_buf *out, const qry_value *value, const qry_partition *home);
 
-/* Properties have no order. The path of an inner entity's key counts too; it may be incomplete. */
-static void put_entity(struct base_buf *out, const qry_entity *entity)
+/* The key of an entity value may be incomplete, so it has no ordered form. */
+static void put_inner_key(struct base_buf *out, const qry_key *key, const qry_partition *home,
+                          struct base_arena *arena)
+{
+    if (qry_key_is_foreign(key, home))
+        qry_put_foreign_prefix(out, ch_bytes_of(key->partition_id->project_id),
+                               ch_bytes_of(key->partition_id->database_id));
+    base_buf_put_ordered(out, qry_name_space_of(key));
+    for (size_t i = 0; i < key->n_path; i++)
+        base_buf_put_lenbytes(out, ch_proto_bytes(arena, &key->path[i]->base));
+}
+
+/* Properties have no order. An inner entity's key counts too. */
+static void put_entity(struct base_buf *out, const qry_entity *entity, const qry_partition *home)
 {
     struct base_arena arena = { 0 };
     struct base_bytes *forms = BASE_NEW_ARRAY(&arena, struct base_bytes, entity->n_properties + 1);
@@ -22,14 +34,14 @@ static void put_entity(struct base_buf *out, const qry_entity *entity)
     for (size_t i = 0; i < entity->n_properties; i++) {
         base_buf_clear(&form);
         base_buf_put_lenbytes(&form, ch_bytes_of(entity->properties[i]->key));
-        put_form(&form, entity->properties[i]->value);
+        put_form(&form, entity->properties[i]->value, home);
         forms[i] = base_bytes_dup(&arena, base_buf_bytes(&form));
     }
     qsort(forms, entity->n_properties, sizeof(*forms), base_bytes_order);
     for (size_t i = 0; i < entity->n_properties; i++)
         base_buf_put_lenbytes(out, forms[i]);
-    for (size_t i = 0; entity->key && i < entity->key->n_path; i++)
-        base_buf_put_lenbytes(out, ch_proto_bytes(&arena, &entity->key->path[i]->base));
+    if (entity->key && entity->key->n_path > 0)
+        put_inner_key(out, entity->key, home, &arena);
     base_buf_free(&form);
     base_arena_free(&arena);
 }
@@ -46,18 +58,18 @@ static qry_value as_integer(const qry_value *value)
     return out;
 }
 
-static void put_form(struct base_buf *out, const qry_value *value)
+static void put_form(struct base_buf *out, const qry_value *value, const qry_partition *home)
 {
     qry_value plain = value->value_type_case == VALUE(DOUBLE_VALUE) ? as_integer(value) : *value;
     base_buf_put_u8(out, (uint8_t)plain.value_type_case);
     if (plain.value_type_case == VALUE(ENTITY_VALUE)) {
-        put_entity(out, plain.entity_value);
+        put_entity(out, plain.entity_value, home);
     } else if (plain.value_type_case == VALUE(ARRAY_VALUE)) {
         for (size_t i = 0; i < plain.array_value->n_values; i++)
-            put_form(out, plain.array_value->values[i]);
+            put_form(out, plain.array_value->values[i], home);
         base_buf_put_u8(out, 0); /* no type */
     } else {
-        qry_put_value(out, &plain);
+        qry_put_value_in(out, &plain, home);
     }
 }
 
@@ -71,7 +83,7 @@ static struct qry_value_seen *find(const struct qry_value_set *set, struct base_
 bool qry_value_set_has(const struct qry_value_set *set, const qry_value *value)
 {
     struct base_buf form = { 0 };
-    put_form(&form, value);
+    put_form(&form, value, set->home);
     bool has = find(set, base_buf_bytes(&form)) != NULL;
     base_buf_free(&form);
     return has;
@@ -80,7 +92,7 @@ bool qry_value_set_has(const struct qry_value_set *set, const qry_value *value)
 bool qry_value_set_add(struct qry_value_set *set, const qry_value *value)
 {
     struct base_buf form = { 0 };
-    put_form(&form, value);
+    put_form(&form, value, set->home);
     bool new = !find(set, base_buf_bytes(&form));
     if (new) {
         struct qry_value_seen *seen = BASE_NEW(&set->arena, struct qry_value_seen);

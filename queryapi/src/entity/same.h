@@ -5,7 +5,8 @@
 
 #include "queryapi/ds.h"
 
-struct qry_value_set { /* zeroed: an empty one */
+struct qry_value_set {         /* zeroed: an empty one */
+    const qry_partition *home; /* It is that of the entity whose values are compared. */
     struct qry_value_seen *seen;
     struct base_arena arena;
 };

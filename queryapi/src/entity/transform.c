@@ -114,12 +114,12 @@ static qry_value *extreme(qry_value *old, qry_value *other, bool maximum)
 /* Appends values that are missing, or keeps those that are not named. A stored value that is no
  * array counts as an empty one. */
 static qry_value *change_array(const qry_value *old, qry_array *by, bool append,
-                               struct base_arena *arena)
+                               const qry_partition *home, struct base_arena *arena)
 {
     qry_value *value = qry_value_new(arena, VALUE(ARRAY_VALUE));
     qry_array *array = DS_NEW(arena, ArrayValue, array_value);
     size_t had = old && old->value_type_case == VALUE(ARRAY_VALUE) ? old->array_value->n_values : 0;
-    struct qry_value_set set = { 0 };
+    struct qry_value_set set = { .home = home };
     array->values = BASE_NEW_ARRAY(arena, qry_value *, had + by->n_values + 1);
     for (size_t i = 0; !append && i < by->n_values; i++)
         qry_value_set_add(&set, by->values[i]);
@@ -157,6 +157,7 @@ struct base_status qry_transform_apply(const qry_transform *transform, uint64_t 
     struct qry_path path;
     BASE_TRY(qry_path_parse(ch_bytes_of(transform->property), arena, &path));
     qry_value *old = qry_path_get(&path, entity), *new = NULL;
+    const qry_partition *home = entity->key ? entity->key->partition_id : NULL;
     bool array = false;
     switch (transform->transform_type_case) {
     case TRANSFORM(SET_TO_SERVER_VALUE):
@@ -172,11 +173,11 @@ struct base_status qry_transform_apply(const qry_transform *transform, uint64_t 
         new = extreme(old, transform->minimum, false);
         break;
     case TRANSFORM(APPEND_MISSING_ELEMENTS):
-        new = change_array(old, transform->append_missing_elements, true, arena);
+        new = change_array(old, transform->append_missing_elements, true, home, arena);
         array = true;
         break;
     default:
-        new = change_array(old, transform->remove_all_from_array, false, arena);
+        new = change_array(old, transform->remove_all_from_array, false, home, arena);
         array = true;
     }
     if (is_number(old) && is_number(new) &&

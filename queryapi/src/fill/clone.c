@@ -3,6 +3,7 @@
 
 #include "chassis/proto.h"
 #include "entity/rows.h"
+#include "fill_int.h"
 #include "state/state.h"
 
 enum { PROBE_EVERY = 64 }; /* rows */
@@ -42,14 +43,30 @@ static CH_WAITS struct base_status rows_copy(struct qry_clone *clone, struct bas
     return status;
 }
 
+/* Follows the last page. */
+static CH_WAITS struct base_status reindex_and_finish(struct qry_fill *fill, const char *source,
+                                                      uint64_t at)
+{
+    static const uint8_t first = QRY_ROWS_ENTITY, end = QRY_ROWS_ENTITY + 1;
+    const struct txn_scan entities = { .start = base_bytes(&first, 1),
+                                       .end = base_bytes(&end, 1),
+                                       .bulk = true };
+    bool needed;
+    BASE_TRY(qry_fill_end_pages(fill, &needed));
+    if (needed)
+        BASE_TRY(qry_run_rows(fill->run, source, at, entities,
+                              (struct qry_stage){ qry_fill_reindex_page, fill }, 1));
+    return qry_fill_finish(fill);
+}
+
 struct base_status qry_fill_clone(struct qry_fill *fill, size_t workers)
 {
     struct qry_clone clone = { { fill->run }, fill->run->held, fill->run->held_at };
-    fill->moves = true;
+    fill->moves = fill->is_clone = true;
     struct base_status status =
         rows_copy(&clone, BASE_BYTES_EMPTY, (struct qry_stage){ qry_fill_page, fill }, workers);
     if (!base_failed(status))
-        status = qry_fill_finish(fill);
+        status = reindex_and_finish(fill, clone.source, clone.at);
     qry_fill_release(fill);
     return status;
 }
@@ -79,6 +96,7 @@ static CH_WAITS struct base_status page_verify(void *self, struct qry_page *page
     struct txn_key *keys = BASE_NEW_ARRAY(d.arena, struct txn_key, page->count);
     struct txn_value *values = BASE_NEW_ARRAY(d.arena, struct txn_value, page->count);
     size_t count = 0, found = 0;
+    qry__fill_note_keys(fill, page);
     for (size_t i = 0; i < page->count; i++)
         if (i % PROBE_EVERY == 0 || i + 1 == page->count || rows[i].key.data[0] == QRY_ROWS_META)
             keys[count++].key = txn_staged_key(d.arena, fill->generation, rows[i].key);
@@ -111,7 +129,7 @@ struct base_status qry_clone_continue(struct qry_clone *clone)
 {
     struct qry_fill *fill = &clone->fill;
     struct base_bytes from = base_bytes_dup(&fill->run->arena, ch_bytes_of(*clone->position));
-    fill->moves = true;
+    fill->moves = fill->is_clone = true;
     BASE_TRY(rows_copy(clone, from, (struct qry_stage){ page_copy, clone }, 1));
     if (from.len)
         BASE_TRY(qry_run_rows(fill->run, clone->source, clone->at,
@@ -121,5 +139,5 @@ struct base_status qry_clone_continue(struct qry_clone *clone)
         last_row(fill, QRY_SETTINGS_ROW, BASE_BYTES_EMPTY)->value = clone->settings;
         last_row(fill, QRY_VERSION_ROW, QRY_VERSION_PLAIN);
     }
-    return qry_fill_finish(fill);
+    return reindex_and_finish(fill, clone->source, clone->at);
 }

@@ -11,6 +11,7 @@
 #include "chassis/version.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
+#include "fill_int.h"
 #include "queryapi/checker.h"
 #include "run/records.h"
 #include "upkeep/upkeep.h"
@@ -97,6 +98,7 @@ static CH_WAITS struct base_status try_begin(struct step *s)
         { .key.key = QRY_MARK_ROW, .value = base_bytes_str(fill->mark) },
         { .key.key = QRY_VERSION_ROW, .value = QRY_VERSION_FILLING },
         { .key.key = QRY_USERS_ROW, .is_delete = true },
+        { .key.key = QRY_FOREIGN_KEYS_ROW, .is_delete = true },
     };
     fill->was_unowned = s->state.phase == QRY_UNOWNED;
     s->state.commit.stays_deleted = true;
@@ -105,7 +107,7 @@ static CH_WAITS struct base_status try_begin(struct step *s)
     if (s->state.phase == QRY_ABSENT)
         BASE_TRY(txn_ended_get(d.txn, d.name, s->state.read_at, d.deadline, d.arena, &ended));
     if (!ended.count)
-        return qry_database_write(d, s->state.commit, writes, 3);
+        return qry_database_write(d, s->state.commit, writes, 4);
     /* The source may use index ids that have ended in this generation. */
     BASE_TRY(qry_upkeep_replaces(d));
     s->state.commit.writes = writes;
@@ -184,13 +186,19 @@ static CH_WAITS struct base_status try_write(struct step *s)
     return BASE_STATUS_OK;
 }
 
-/* Only the entities know which project and database they are in. */
-static struct base_status entity_move(const char *database, struct base_bytes *value,
+struct qry_scope qry__fill_scope(const struct qry_fill *fill)
+{
+    const char *slash = strchr(fill->database, '/');
+    return (struct qry_scope){ .project =
+                                   base_bytes(fill->database, (size_t)(slash - fill->database)),
+                               .database = base_bytes_str(slash + 1) };
+}
+
+/* An entity names its own project and database, and its index rows do not. */
+static struct base_status entity_move(const struct qry_fill *fill, struct base_bytes *value,
                                       struct base_arena *arena)
 {
-    const char *slash = strchr(database, '/');
-    const struct qry_scope scope = { base_bytes(database, (size_t)(slash - database)),
-                                     base_bytes_str(slash + 1) };
+    const struct qry_scope scope = qry__fill_scope(fill);
     struct qry_stored stored;
     qry_entity *entity;
     BASE_TRY(qry_stored_decode(&(struct txn_value){ true, *value }, &stored));
@@ -232,8 +240,22 @@ static void probe_add(struct qry_fill *fill, struct base_bytes key)
                                                  : base_bytes_dup(arena, key) };
 }
 
-static CH_WAITS struct base_status rows_write(struct qry_fill *fill, const struct txn_write *writes,
-                                              size_t count)
+/* Notes the first and the last row that a commit stores. */
+static void probes_add(struct qry_fill *fill, const struct txn_write *rows, size_t count)
+{
+    size_t first = 0;
+    while (first < count && rows[first].is_delete)
+        first++;
+    while (first < count && rows[count - 1].is_delete)
+        count--;
+    if (first == count)
+        return;
+    probe_add(fill, rows[first].key.key);
+    probe_add(fill, rows[count - 1].key.key);
+}
+
+struct base_status qry__fill_write(struct qry_fill *fill, const struct txn_write *writes,
+                                   size_t count)
 {
     size_t most = ch_sim_threshold(fill->run->cluster.env, "queryapi rows of a fill's commit", 8,
                                    COMMIT_ROWS);
@@ -242,8 +264,7 @@ static CH_WAITS struct base_status rows_write(struct qry_fill *fill, const struc
     for (size_t at = 0; at < count; at += each) {
         struct step step = { fill, writes + at, MIN(each, count - at),
                              .has_written = &has_written };
-        probe_add(fill, step.rows[0].key.key);
-        probe_add(fill, step.rows[step.count - 1].key.key);
+        probes_add(fill, step.rows, step.count);
         BASE_TRY(step_run(step, try_write));
     }
     fill->run->new_pages += has_written;
@@ -266,6 +287,7 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
     struct txn_write *writes = BASE_NEW_ARRAY(&page->arena, struct txn_write, page->count);
     size_t count = 0;
     const char *resource = fill->change ? qry_database_resource(&page->arena, fill->database) : "";
+    qry__fill_note_keys(fill, page);
     for (size_t i = 0; i < page->count; i++) {
         struct txn_row row = rows[i];
         if (base_bytes_cmp(row.key, QRY_FIRST_ROW) < 0) {
@@ -278,10 +300,13 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
         if (base_bytes_eq(row.key, QRY_USERS_ROW) &&
             !has_level(fill->run->cluster, QRY_USERS_LEVEL, &page->arena))
             continue; /* a server of 1.1.0 neither loads this row nor indexes users */
+        if (base_bytes_eq(row.key, QRY_FOREIGN_KEYS_ROW) && !fill->is_clone &&
+            !has_level(fill->run->cluster, QRY_FOREIGN_KEYS_LEVEL, &page->arena))
+            continue; /* a server of 1.5.0 knows only the short form of foreign keys */
         if (fill->change)
             BASE_TRY(fill->change(fill->self, resource, row.key, &row.value, &page->arena));
         if (fill->moves && row.key.data[0] == QRY_ROWS_ENTITY)
-            BASE_TRY(entity_move(fill->database, &row.value, &page->arena));
+            BASE_TRY(entity_move(fill, &row.value, &page->arena));
         if (row.key.data[0] == QRY_ROWS_META || (fill->comes_last && fill->comes_last(row.key)))
             last_add(fill, &row);
         else
@@ -295,7 +320,7 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
     BASE_TRY(qry_page_await_turn(page));
     if (fill->run->project.len)
         BASE_TRY(ch_quota_write(0, true));
-    return rows_write(fill, writes, count);
+    return qry__fill_write(fill, writes, count);
 }
 
 /* ---- ending ---- */
@@ -349,13 +374,15 @@ static CH_WAITS struct base_status unmark(struct step *s, bool has_definitions)
 }
 
 /* Writes the step's index definitions, for the repair and for the servers of 1.2.0, whose clients
- * may write during it. The settings wait, or delete protection could forbid the ways out. */
+ * may write during it. The repair also needs the form of foreign keys. The settings wait, or
+ * delete protection could forbid the ways out. */
 static CH_WAITS struct base_status indexes_define(struct step *s)
 {
     struct txn_write *writes = BASE_NEW_ARRAY(s->database.arena, struct txn_write, s->count + 1);
     size_t count = 0;
     for (size_t i = 0; i < s->count; i++)
-        if (qry_defines_index(&s->rows[i]))
+        if (qry_defines_index(&s->rows[i]) ||
+            base_bytes_eq(s->rows[i].key.key, QRY_FOREIGN_KEYS_ROW))
             writes[count++] = s->rows[i];
     if (!count)
         return BASE_STATUS_OK;
@@ -439,13 +466,19 @@ static CH_WAITS struct base_status list_and_finish(struct qry_fill *fill, bool r
                     try_finish);
 }
 
-struct base_status qry_fill_finish(struct qry_fill *fill)
+struct base_status qry__fill_probe(struct qry_fill *fill)
 {
     while (fill->probe_count) {
         BASE_TRY(step_run((struct step){ fill }, try_probe));
         if (fill->probe_count)
             BASE_TRY(qry_run_check(fill->run));
     }
+    return BASE_STATUS_OK;
+}
+
+struct base_status qry_fill_finish(struct qry_fill *fill)
+{
+    BASE_TRY(qry__fill_probe(fill));
     BASE_TRY(list_and_finish(fill, false));
     if (fill->open) {
         BASE_TRY(indexes_repair(fill));

@@ -42,7 +42,7 @@ static bool is_full(const struct making *m, size_t bytes)
 
 /* ---- from the place alone ---- */
 
-/* A projected value: as the index has it, with the partition that it leaves out. */
+/* A projected value: as the index has it, with the database that an own key leaves out. */
 static struct base_status project(struct making *m, struct base_bytes property,
                                   struct base_bytes encoded, qry_entity *entity)
 {
@@ -53,8 +53,9 @@ static struct base_status project(struct making *m, struct base_bytes property,
         return QRY_DAMAGED;
     if (entry->value->meaning == 0) /* a user keeps its own */
         entry->value->meaning = QRY_PROJECTED;
-    if (entry->value->value_type_case == VALUE(KEY_VALUE)) {
-        qry_partition *partition = entry->value->key_value->partition_id;
+    bool is_key = entry->value->value_type_case == VALUE(KEY_VALUE);
+    qry_partition *partition = is_key ? entry->value->key_value->partition_id : NULL;
+    if (partition && partition->project_id.len == 0) {
         partition->project_id = m->query->partition->project_id;
         partition->database_id = m->query->partition->database_id;
     }

@@ -1,7 +1,7 @@
 /* pending.c: see pending.h. */
 #include "pending.h"
 
-#include "build/backfill.h"
+#include "build/foreign_keys.h"
 #include "chassis/sim.h"
 #include "output.h"
 #include "query/match.h"
@@ -21,14 +21,18 @@ void qry_pending_add(struct qry_pending *pending, struct qry_ranked ranked)
 }
 
 /* A decoded entity is many times as large as a stored one, so only one is in memory at a time. */
-static struct base_status match(struct qry_ranked *ranked, const struct qry_stored *stored,
-                                bool users)
+static CH_WAITS struct base_status match(struct qry_request *request, struct qry_read *read,
+                                         struct qry_ranked *ranked, const struct qry_stored *stored)
 {
+    const struct qry_query *query = ranked->plan->query;
     struct base_arena arena = { 0 };
     qry_entity *entity;
+    unsigned extras;
     struct base_status status = qry_stored_entity(stored, &arena, &entity);
     if (!base_failed(status))
-        ranked->first = qry_match_is_first(ranked->plan->query, entity, users, ranked->rank, &arena)
+        status = qry_extras_of_rows(request, read, query->extras, entity, &extras);
+    if (!base_failed(status))
+        ranked->first = qry_match_is_first(query, entity, extras, ranked->rank, &arena)
                             ? QRY_FIRST
                             : QRY_NOT_FIRST;
     base_arena_free(&arena);
@@ -57,7 +61,7 @@ static CH_WAITS struct base_status decide(struct qry_pending *pending, struct qr
     if (got > 1)
         ch_sim_probe(request->server->env, "queryapi first rows decided in a batch");
     for (size_t i = 0; i < got; i++) {
-        BASE_TRY(match(chosen[i], &stored[i], qry_users_are_indexed(request->server)));
+        BASE_TRY(match(request, read, chosen[i], &stored[i]));
         ch_yield_if_long();
     }
     return BASE_STATUS_OK;

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "build/backfill.h"
+#include "build/foreign_keys.h"
 #include "chassis/sim.h"
 #include "declared.h"
 #include "entity/rows.h"
@@ -135,6 +136,17 @@ static CH_WAITS struct base_status open_by_cache(struct qry_results *r, enum qry
     return status;
 }
 
+static CH_WAITS struct base_status await_backfills(struct qry_request *request,
+                                                   struct qry_read *read, struct qry_query *query)
+{
+    bool stay_short = false;
+    if (query->extras & QRY_FOREIGN_KEYS)
+        BASE_TRY(qry_foreign_keys_stay_short(request, read, &stay_short));
+    if (stay_short)
+        BASE_TRY(qry_query_shorten_keys(&request->scope, request->arena, query));
+    return qry_backfills_need(request, read, query->extras, query->name_space, query->kind);
+}
+
 struct base_status qry_results_open(struct qry_results *r, struct qry_request *request,
                                     struct qry_read *read, struct qry_missing *missing,
                                     struct qry_query *query, enum qry_use use, size_t page,
@@ -146,8 +158,7 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     qry_missing_reset(missing, request);
     /* With distinct_on, the next rank depends on whether this one is a result. */
     r->ahead.most = query->distinct ? 1 : MIN(r->wanted, AHEAD_MAX);
-    if (query->extras)
-        BASE_TRY(qry_backfills_need(request, read, query->extras, query->name_space, query->kind));
+    BASE_TRY(await_backfills(request, read, query));
     /* Built-in indexes answer in any snapshot, so a direct scan of one needs no definitions. */
     struct base_status status =
         qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &lacking);
@@ -168,6 +179,10 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
 
 void qry_results_close(struct qry_results *r)
 {
+    /* Only a database that has rows needs a backfill. */
+    if (r->parts && r->read->rows_scanned > 0 &&
+        (r->query->has_key_value || r->query->output == QRY_PROJECTION))
+        qry_foreign_keys_offer(r->request);
     for (size_t i = 0; r->parts && i < r->query->conjunction_count; i++) {
         qry_walk_close(&r->parts[i].walk);
         if (r->parts[i].sorter)
@@ -476,6 +491,7 @@ static CH_WAITS struct base_status open_tails(struct qry_results *r)
     struct qry_ahead *ahead = &r->ahead;
     struct qry_request own = *r->request;
     qry_entity *entity;
+    unsigned extras;
     own.arena = &ahead->entity_arena;
     if (ahead->used == ahead->read) {
         size_t got;
@@ -487,8 +503,9 @@ static CH_WAITS struct base_status open_tails(struct qry_results *r)
     }
     ch_yield_if_long();
     BASE_TRY(qry_stored_entity(&ahead->stored[ahead->used], own.arena, &entity));
-    return qry_tails_open(&ahead->tails, r->query, entity, qry_users_are_indexed(own.server),
-                          ahead->ranks[ahead->used++], &r->start, &r->end, own.arena);
+    BASE_TRY(qry_extras_of_rows(&own, r->read, r->query->extras, entity, &extras));
+    return qry_tails_open(&ahead->tails, r->query, entity, extras, ahead->ranks[ahead->used++],
+                          &r->start, &r->end, own.arena);
 }
 
 static CH_WAITS struct base_status next_tail(struct qry_results *r, bool *found)

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "build/backfill.h"
+#include "build/foreign_keys.h"
 #include "chassis/sim.h"
 #include "entity/rows.h"
 #include "index/entries.h"
@@ -20,19 +20,20 @@ struct sorting {
     struct base_arena stored, decoded; /* of one read; of one entity */
 };
 
-static struct base_status add_rows(struct sorting *s, const struct qry_stored *stored)
+static CH_WAITS struct base_status add_rows(struct sorting *s, const struct qry_stored *stored)
 {
     struct qry_candidates *c = &s->sorter->candidates;
     const struct qry_conjunction *conjunction = c->plan->conjunction;
     struct qry_values equalities = { conjunction->equals, conjunction->equal_count };
-    bool users = c->plan->query->extras || qry_users_are_indexed(c->request->server);
     struct txn_page *page = s->page;
     struct qry_entries entries;
     qry_entity *entity;
+    unsigned extras;
     base_arena_reset(&s->decoded);
     BASE_TRY(qry_stored_entity(stored, &s->decoded, &entity));
+    BASE_TRY(qry_extras_of_rows(c->request, c->read, c->plan->query->extras, entity, &extras));
     struct base_status status =
-        qry_entries_if(entity, users, c->plan->scans[0].index, &equalities, &s->decoded, &entries);
+        qry_entries_if(entity, extras, c->plan->scans[0].index, &equalities, &s->decoded, &entries);
     if (base_failed(status)) { /* the index could not be built either */
         status.code = BASE_FAILED_PRECONDITION;
         return base_status_wrap(status, "the query cannot be answered");

@@ -25,6 +25,7 @@ struct maker {
     struct base_arena *arena;
     const qry_entity *entity;
     struct base_bytes name_space, kind, path;
+    const qry_partition *home; /* keys that are foreign to it get the long form; NULL: none does */
     struct qry_item *items;
     size_t item_count;
     struct qry_entry *entries;
@@ -95,7 +96,7 @@ static struct base_status put_item(struct maker *maker, struct name *name, const
     if (maker->item_count >= QRY_ENTRIES_MAX && !maker->stored)
         return too_many(maker);
     base_buf_clear(&maker->scratch);
-    qry_put_value(&maker->scratch, value);
+    qry_put_value_in(&maker->scratch, value, maker->home);
     maker->items[maker->item_count++] =
         (struct qry_item){ name->outer ? name->whole : name->own,
                            base_bytes_dup(maker->arena, base_buf_bytes(&maker->scratch)) };
@@ -431,14 +432,20 @@ static struct base_status make_rows(struct maker *maker, const struct qry_index 
     return status;
 }
 
-static struct maker maker_of(const qry_entity *entity, bool stored, bool users,
+static const qry_partition *home_of(const qry_entity *entity, unsigned extras)
+{
+    return extras & QRY_FOREIGN_KEYS ? entity->key->partition_id : NULL;
+}
+
+static struct maker maker_of(const qry_entity *entity, bool stored, unsigned extras,
                              struct base_arena *arena)
 {
     struct maker maker = { .arena = arena,
                            .entity = entity,
                            .name_space = qry_name_space_of(entity->key),
+                           .home = home_of(entity, extras),
                            .stored = stored,
-                           .users = users };
+                           .users = extras & QRY_USERS };
     maker.kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
     qry_put_path(&maker.scratch, entity->key);
     maker.path = base_bytes_dup(arena, base_buf_bytes(&maker.scratch));
@@ -517,10 +524,10 @@ static void make_inner_stored(struct maker *maker, const struct qry_index *index
     }
 }
 
-bool qry_inner_keys_fit(const qry_entity *entity, const struct qry_index *indexes,
+bool qry_inner_keys_fit(const qry_entity *entity, unsigned extras, const struct qry_index *indexes,
                         size_t index_count, struct base_arena *arena)
 {
-    struct maker maker = maker_of(entity, true, true, arena);
+    struct maker maker = maker_of(entity, true, extras | QRY_USERS, arena);
     maker.measuring = true;
     struct base_status status = collect_all(&maker);
     if (!base_failed(status) && (qry_extras_of(entity) & QRY_INNER_KEYS) &&
@@ -532,11 +539,11 @@ bool qry_inner_keys_fit(const qry_entity *entity, const struct qry_index *indexe
 
 /* ---- an entity's rows ---- */
 
-struct base_status qry_entries_if(const qry_entity *entity, bool users,
+struct base_status qry_entries_if(const qry_entity *entity, unsigned extras,
                                   const struct qry_index *index, const struct qry_values *required,
                                   struct base_arena *arena, struct qry_entries *out)
 {
-    struct maker maker = maker_of(entity, false, users, arena);
+    struct maker maker = maker_of(entity, false, extras, arena);
     struct base_status status = collect_all(&maker);
     bool has = !base_failed(status);
     if (has && (qry_extras_of(entity) & QRY_INNER_KEYS)) {
@@ -560,7 +567,7 @@ struct base_status qry_entries_of(const qry_entity *entity, unsigned extras,
                                   const struct qry_index *indexes, size_t index_count,
                                   struct base_arena *arena, struct qry_entries *out)
 {
-    struct maker maker = maker_of(entity, false, extras & QRY_USERS, arena);
+    struct maker maker = maker_of(entity, false, extras, arena);
     struct base_status status = make_rows(&maker, indexes, index_count);
     *out = take_rows(&maker);
     if (!base_failed(status) && (extras & qry_extras_of(entity) & QRY_INNER_KEYS)) {
@@ -571,17 +578,18 @@ struct base_status qry_entries_of(const qry_entity *entity, unsigned extras,
     return status;
 }
 
-void qry_entries_of_stored(const qry_entity *entity, const struct qry_index *indexes,
-                           size_t index_count, struct base_arena *arena, struct qry_entries *out)
+/* `form` is QRY_FOREIGN_KEYS or 0. */
+static void make_stored(const qry_entity *entity, unsigned form, const struct qry_index *indexes,
+                        size_t index_count, struct base_arena *arena, struct qry_entries *out)
 {
     unsigned extras = qry_extras_of(entity);
-    struct maker maker = maker_of(entity, true, false, arena);
+    struct maker maker = maker_of(entity, true, form, arena);
     struct base_status status = make_rows(&maker, indexes, index_count);
     BASE_ASSERT(!base_failed(status));
     *out = take_rows(&maker);
     if (extras & QRY_USERS) {
         base_buf_free(&maker.scratch);
-        maker = maker_of(entity, true, true, arena);
+        maker = maker_of(entity, true, form | QRY_USERS, arena);
         status = make_rows(&maker, indexes, index_count);
         BASE_ASSERT(!base_failed(status));
         unite(out, take_rows(&maker), QRY_USERS, arena);
@@ -593,6 +601,21 @@ void qry_entries_of_stored(const qry_entity *entity, const struct qry_index *ind
     base_buf_free(&maker.scratch);
 }
 
+void qry_entries_of_stored(const qry_entity *entity, enum qry_foreign_form form,
+                           const struct qry_index *indexes, size_t index_count,
+                           struct base_arena *arena, struct qry_entries *out)
+{
+    struct qry_entries in_long_form;
+    make_stored(entity, form == QRY_FOREIGN_LONG ? QRY_FOREIGN_KEYS : 0, indexes, index_count,
+                arena, out);
+    if (form != QRY_FOREIGN_MIXED || !(qry_extras_of(entity) & QRY_FOREIGN_KEYS))
+        return;
+    for (size_t i = 0; i < out->count; i++)
+        out->items[i].outdated = true; /* unless the long form has a row with the same key */
+    make_stored(entity, QRY_FOREIGN_KEYS, indexes, index_count, arena, &in_long_form);
+    unite(out, in_long_form, QRY_FOREIGN_KEYS, arena);
+}
+
 void qry_entries_settle(struct qry_entries *entries, unsigned complete)
 {
     for (size_t i = 0; i < entries->count; i++)
@@ -600,15 +623,16 @@ void qry_entries_settle(struct qry_entries *entries, unsigned complete)
 }
 
 struct base_status qry_entries_of_extra(const qry_entity *entity, enum qry_extra extra,
-                                        const struct qry_index *indexes, size_t index_count,
-                                        struct base_arena *arena, struct qry_entries *out)
+                                        unsigned extras, const struct qry_index *indexes,
+                                        size_t index_count, struct base_arena *arena,
+                                        struct qry_entries *out)
 {
     struct qry_entries all;
     *out = (struct qry_entries){ 0 };
     if (!(qry_extras_of(entity) & extra))
         return BASE_STATUS_OK;
     if (extra == QRY_INNER_KEYS) {
-        struct maker maker = maker_of(entity, true, true, arena);
+        struct maker maker = maker_of(entity, true, extras | QRY_USERS, arena);
         struct base_status status = collect_all(&maker);
         if (!base_failed(status))
             status = make_inner(&maker, indexes, index_count);
@@ -616,8 +640,11 @@ struct base_status qry_entries_of_extra(const qry_entity *entity, enum qry_extra
         *out = take_rows(&maker);
         return status;
     }
-    BASE_TRY(qry_entries_of(entity, extra, indexes, index_count, arena, &all)); /* for its limits */
-    qry_entries_of_stored(entity, indexes, index_count, arena, &all);
+    unsigned limited = extra == QRY_USERS ? extras & ~QRY_INNER_KEYS : extras;
+    BASE_TRY(qry_entries_of(entity, limited, indexes, index_count, arena, &all));
+    if (extra == QRY_FOREIGN_KEYS)
+        return BASE_STATUS_OK;
+    make_stored(entity, extras & QRY_FOREIGN_KEYS, indexes, index_count, arena, &all);
     out->items = all.items;
     for (size_t i = 0; i < all.count; i++)
         if (all.items[i].unsure & extra)
@@ -649,7 +676,7 @@ struct base_status qry_entries_of_index(const qry_entity *entity, unsigned extra
                                         const uint64_t *ids, size_t id_count,
                                         struct base_arena *arena, struct qry_entries *out)
 {
-    struct maker maker = maker_of(entity, false, extras & QRY_USERS, arena);
+    struct maker maker = maker_of(entity, false, extras, arena);
     bool inner = false;
     maker.measuring = true;
     struct base_status status = collect_all(&maker);
@@ -668,10 +695,14 @@ struct base_status qry_entries_of_index(const qry_entity *entity, unsigned extra
     return status;
 }
 
-void qry_values_of(const qry_entity *entity, bool users, struct base_arena *arena,
+void qry_values_of(const qry_entity *entity, unsigned extras, struct base_arena *arena,
                    struct qry_values *all)
 {
-    struct maker maker = { .arena = arena, .entity = entity, .stored = true, .users = users };
+    struct maker maker = { .arena = arena,
+                           .entity = entity,
+                           .home = home_of(entity, extras),
+                           .stored = true,
+                           .users = extras & QRY_USERS };
     struct base_status status = collect(&maker, NULL, entity);
     BASE_ASSERT(!base_failed(status)); /* without limits nothing is refused */
     (void)collect_inner(&maker);       /* as in qry_entries_if */

@@ -19,6 +19,7 @@
 struct qry_entry {
     struct base_bytes key, value;
     unsigned unsure; /* the extras that it depends on: if stored, it may be missing or differ */
+    bool outdated;   /* only the short form of a foreign key has it, so a backfill deletes it */
 };
 struct qry_entries {
     struct qry_entry *items;
@@ -26,7 +27,7 @@ struct qry_entries {
 };
 
 /* The indexed values of an entity, encoded, sorted by property and value, each once. In `arena`.
- * Inner keys are among them. */
+ * Inner keys are among them, whatever `extras` says. */
 struct qry_item {
     struct base_bytes property, value;
 };
@@ -34,7 +35,7 @@ struct qry_values {
     const struct qry_item *items;
     size_t count;
 };
-void qry_values_of(const qry_entity *entity, bool users, struct base_arena *arena,
+void qry_values_of(const qry_entity *entity, unsigned extras, struct base_arena *arena,
                    struct qry_values *all);
 /* Those of one property. */
 struct qry_values qry_values_find(const struct qry_values *all, struct base_bytes property);
@@ -50,12 +51,13 @@ bool qry_entry_of_index(const struct qry_index *index, struct base_bytes key,
                         struct base_arena *arena, struct base_bytes *name_space,
                         struct base_bytes *path) BASE_MUST_CHECK;
 /* All rows that a stored entity may have, for removing them. Nothing is refused. */
-void qry_entries_of_stored(const qry_entity *entity, const struct qry_index *indexes,
-                           size_t index_count, struct base_arena *arena, struct qry_entries *out);
+void qry_entries_of_stored(const qry_entity *entity, enum qry_foreign_form form,
+                           const struct qry_index *indexes, size_t index_count,
+                           struct base_arena *arena, struct qry_entries *out);
 /* Makes the rows sure that depend only on extras whose backfill is `complete`. */
 void qry_entries_settle(struct qry_entries *entries, unsigned complete);
 /* Whether the inner keys of a stored entity are within the budget of the ready indexes. */
-bool qry_inner_keys_fit(const qry_entity *entity, const struct qry_index *indexes,
+bool qry_inner_keys_fit(const qry_entity *entity, unsigned extras, const struct qry_index *indexes,
                         size_t index_count, struct base_arena *arena);
 /* The rows in the composite indexes `ids`, which are being built, in no order. Limits count these
  * together with all ready ones. To find the index to blame for a failure, ask for fewer. */
@@ -66,14 +68,15 @@ struct base_status qry_entries_of_index(const qry_entity *entity, unsigned extra
                                         struct qry_entries *out) BASE_MUST_CHECK;
 /* The rows that one index would have, whatever its state, in no order. None, unless the entity has
  * all the `required` values. INVALID_ARGUMENT: as for qry_entries_of. */
-struct base_status qry_entries_if(const qry_entity *entity, bool users,
+struct base_status qry_entries_if(const qry_entity *entity, unsigned extras,
                                   const struct qry_index *index, const struct qry_values *required,
                                   struct base_arena *arena,
                                   struct qry_entries *out) BASE_MUST_CHECK;
-/* The rows that a stored entity needs for one extra to be indexed. */
+/* The rows that a stored entity needs for one extra to be indexed, if commits index `extras`. For
+ * foreign keys this only checks the limits, and qry_entries_add_long_form makes the rows. */
 struct base_status qry_entries_of_extra(const qry_entity *entity, enum qry_extra extra,
-                                        const struct qry_index *indexes, size_t index_count,
-                                        struct base_arena *arena,
+                                        unsigned extras, const struct qry_index *indexes,
+                                        size_t index_count, struct base_arena *arena,
                                         struct qry_entries *out) BASE_MUST_CHECK;
 /* Appends writes to an array with room for old.count + new.count more. */
 void qry_entries_diff(const struct qry_entries *old, const struct qry_entries *new,

@@ -8,17 +8,30 @@
  *    It has one *overflow row* instead: a null of the property __key__. Queries on inner keys look
  *    for such rows in their kind, and fail rather than leave the entity out.
  * 2. If the composite rows exceed theirs, or one is too long, the write, the build or the backfill
- *    fails. An overflow row cannot say this, because it would change with the definitions. */
+ *    fails. An overflow row cannot say this, because it would change with the definitions.
+ *
+ * A *foreign key* (entity/rows.h) always has rows, but in the short form they pass for those of a
+ * key of the entity's own database. As an extra, QRY_FOREIGN_KEYS means the long form. */
 #ifndef QUERYAPI_EXTRAS_H
 #define QUERYAPI_EXTRAS_H
 
 #include "queryapi/ds.h"
 #include "queryapi/index.h"
 
-enum qry_extra { QRY_USERS = 1, QRY_INNER_KEYS = 2 }; /* `extras` is a set of these */
+/* `extras` is a set of these. */
+enum qry_extra { QRY_USERS = 1, QRY_INNER_KEYS = 2, QRY_FOREIGN_KEYS = 4 };
 
-/* The id of the backfill of inner keys, like QRY_USERS_INDEX. */
+/* The form of the foreign keys in a database's rows. It follows from the stored state of their
+ * backfill, and never from the feature level. */
+enum qry_foreign_form {
+    QRY_FOREIGN_SHORT, /* The backfill has not begun. */
+    QRY_FOREIGN_MIXED, /* It has begun. All rows of one entity have the same form. */
+    QRY_FOREIGN_LONG,  /* It is ready. */
+};
+
+/* The ids of the other backfills, like QRY_USERS_INDEX. Those with greater ids run first. */
 #define QRY_INNER_KEYS_INDEX (QRY_USERS_INDEX - 1)
+#define QRY_FOREIGN_KEYS_INDEX (QRY_USERS_INDEX - 2)
 #define QRY_OVERFLOW_PROPERTY BASE_BYTES_LIT("__key__")
 
 /* Bytes of an entity's rows in a commit. The stored rows depend on these numbers. */

@@ -31,8 +31,8 @@ struct base_status qry_entity_weigh(const qry_entity *entity, const struct qry_i
     struct base_buf scratch = { 0 };
 
     entity = completed(entity, arena);
-    BASE_TRY(
-        qry_entries_of(entity, QRY_USERS | QRY_INNER_KEYS, indexes, index_count, arena, &entries));
+    BASE_TRY(qry_entries_of(entity, QRY_USERS | QRY_INNER_KEYS | QRY_FOREIGN_KEYS, indexes,
+                            index_count, arena, &entries));
     qry_put_entity_row(&scratch, entity->key);
     size_t limited = *bytes = scratch.len + ch_proto_size(&entity->base);
 

@@ -27,6 +27,7 @@ struct expansion {
     const struct qry_scope *scope;
     struct base_arena *arena;
     struct qry_query *query;
+    const qry_partition *home; /* as in qry_put_value_in */
     struct base_buf scratch;
     size_t filters, exclusions, nodes;
 };
@@ -69,7 +70,11 @@ static struct base_status encode_value(struct expansion *x, struct base_bytes na
     indexed.exclude_from_indexes = false;
     indexed.meaning = 0; /* it may be from a projection */
     BASE_TRY(qry_check_value(x->scope, name, &indexed, x->arena));
-    qry_put_value(&x->scratch, value);
+    if (value->value_type_case == VALUE(KEY_VALUE)) {
+        x->query->has_key_value = true;
+        x->query->extras |= qry_key_is_foreign(value->key_value, x->home) ? QRY_FOREIGN_KEYS : 0;
+    }
+    qry_put_value_in(&x->scratch, value, x->home);
     *out = take_scratch(x);
     return BASE_STATUS_OK;
 }
@@ -355,9 +360,25 @@ static struct base_status expand(struct expansion *x, const qry_filter *filter)
 struct base_status qry_filter_expand(const struct qry_scope *scope, const qry_filter *filter,
                                      struct base_arena *arena, struct qry_query *query)
 {
-    struct expansion x = { .scope = scope, .arena = arena, .query = query };
+    struct expansion x = {
+        .scope = scope, .arena = arena, .query = query, .home = query->partition
+    };
+    query->filter = filter;
     struct base_status status = expand(&x, filter);
     base_buf_free(&x.scratch);
+    return status;
+}
+
+/* The orders stay valid, because values that were equal still are. */
+struct base_status qry_query_shorten_keys(const struct qry_scope *scope, struct base_arena *arena,
+                                          struct qry_query *query)
+{
+    struct expansion x = { .scope = scope, .arena = arena, .query = query };
+    query->conjunction_count = 0;
+    query->extras &= ~QRY_FOREIGN_KEYS;
+    struct base_status status = expand(&x, query->filter);
+    base_buf_free(&x.scratch);
+    qry_query_shape(query);
     return status;
 }
 

@@ -70,11 +70,11 @@ static bool is_earlier(const struct matching *m, const struct qry_conjunction *c
     return order < 0;
 }
 
-bool qry_match_is_first(const struct qry_query *query, const qry_entity *entity, bool users,
+bool qry_match_is_first(const struct qry_query *query, const qry_entity *entity, unsigned extras,
                         struct base_bytes rank, struct base_arena *arena)
 {
     struct matching m = { .q = query };
-    qry_values_of(entity, users || query->extras, arena, &m.all);
+    qry_values_of(entity, extras, arena, &m.all);
     BASE_ASSERT(qry_rank_take(query, rank, arena, &m.at, &m.path));
     for (size_t i = 0; i < query->conjunction_count; i++)
         if (is_earlier(&m, &query->conjunctions[i]))

@@ -62,7 +62,11 @@ struct qry_query {
     struct base_bytes kind; /* empty: any */
     struct qry_conjunction *conjunctions;
     size_t conjunction_count;
-    unsigned extras; /* that it needs: a filter's value is a user, or it names an inner key */
+    const qry_filter *filter; /* as sent, or NULL */
+    /* The extras that it needs: a filter's value is a user or a foreign key, or it names an inner
+     * key. */
+    unsigned extras;
+    bool has_key_value; /* a filter on a property has a key as its value */
     struct qry_order *orders;
     size_t order_count;
     size_t free_from;      /* orders from here on may be in any sequence and direction */
@@ -90,6 +94,10 @@ struct base_status qry_query_make(const struct qry_scope *scope, const qry_parti
                                   struct base_arena *arena, struct qry_query *out) BASE_MUST_CHECK;
 /* Sets `shape` anew after a change of the orders. */
 void qry_query_shape(struct qry_query *query);
+
+/* Gives the foreign keys of the filters their short form (entity/rows.h). */
+struct base_status qry_query_shorten_keys(const struct qry_scope *scope, struct base_arena *arena,
+                                          struct qry_query *query) BASE_MUST_CHECK;
 
 /* ---- conjunctions ---- */
 /* NULL: no inequality is on the property. */

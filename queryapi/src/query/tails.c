@@ -51,14 +51,14 @@ static size_t count_before(const struct qry_tails *tails, const struct qry_curso
 }
 
 struct base_status qry_tails_open(struct qry_tails *tails, const struct qry_query *query,
-                                  const qry_entity *entity, bool users, struct base_bytes rank,
+                                  const qry_entity *entity, unsigned extras, struct base_bytes rank,
                                   const struct qry_cursor *start, const struct qry_cursor *end,
                                   struct base_arena *arena)
 {
     struct qry_values all;
     *tails = (struct qry_tails){ .query = query, .count = 1 };
     tails->values = BASE_NEW_ARRAY(arena, struct qry_values, query->trailing_count);
-    qry_values_of(entity, users, arena, &all);
+    qry_values_of(entity, extras, arena, &all);
     for (size_t i = 0; i < query->trailing_count; i++) {
         tails->values[i] = qry_values_find(&all, query->trailing[i].property);
         tails->count *= tails->values[i].count;

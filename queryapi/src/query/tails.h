@@ -15,9 +15,9 @@ struct qry_tails {
 };
 
 /* The tails of the entity at `rank` that lie between two places, in `arena`. FAILED_PRECONDITION:
- * the entity has more combinations than an index would hold. `users`: as in entries.h. */
+ * the entity has more combinations than an index would hold. `extras`: as in entries.h. */
 struct base_status qry_tails_open(struct qry_tails *tails, const struct qry_query *query,
-                                  const qry_entity *entity, bool users, struct base_bytes rank,
+                                  const qry_entity *entity, unsigned extras, struct base_bytes rank,
                                   const struct qry_cursor *start, const struct qry_cursor *end,
                                   struct base_arena *arena) BASE_MUST_CHECK;
 /* Replaces `out` with the next tail. False: there is none. */

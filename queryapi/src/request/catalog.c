@@ -29,6 +29,8 @@ uint64_t qry_version_of(const struct txn_value *value)
 
 static struct txn_key index_key(uint64_t id, struct base_arena *arena)
 {
+    if (id == QRY_FOREIGN_KEYS_INDEX)
+        return (struct txn_key){ .key = QRY_FOREIGN_KEYS_ROW };
     uint8_t *key = base_arena_alloc(arena, 10);
     memcpy(key, index_rows, 2);
     base_put_be64(key + 2, id);
@@ -76,22 +78,24 @@ size_t qry_catalog_unfinished(const struct qry_catalog *catalog, struct base_are
     return count;
 }
 
-static struct base_status take_users(struct qry_definitions *definitions, const struct txn_row *row)
+static struct base_status take_backfill(struct qry_definitions *definitions,
+                                        const struct txn_row *row, uint64_t id,
+                                        enum qry_extra extra, const struct qry_index **out)
 {
     ProtobufCMessage *message;
     BASE_TRY(ch_proto_decode(&strata__queryapi__v1__index__descriptor,
                              base_bytes_dup(&definitions->arena, row->value), &definitions->arena,
                              &message));
     const qry_index_proto *in = (const qry_index_proto *)message;
-    struct qry_index *users = BASE_NEW(&definitions->arena, struct qry_index);
-    *users = (struct qry_index){ .id = QRY_USERS_INDEX,
+    struct qry_index *state = BASE_NEW(&definitions->arena, struct qry_index);
+    *state = (struct qry_index){ .id = id,
                                  .state = in->ready         ? QRY_INDEX_READY
                                           : in->failure.len ? QRY_INDEX_FAILED
                                                             : QRY_INDEX_BUILDING,
                                  .since = row->timestamp,
                                  .failure = ch_bytes_of(in->failure) };
-    definitions->users = users;
-    definitions->complete |= in->ready ? QRY_USERS : 0;
+    *out = state;
+    definitions->complete |= in->ready ? extra : 0;
     return BASE_STATUS_OK;
 }
 
@@ -141,7 +145,10 @@ static struct base_status take_row(struct qry_definitions *definitions, const st
         return BASE_STATUS_OK;
     }
     if (base_bytes_eq(row->key, QRY_USERS_ROW))
-        return take_users(definitions, row);
+        return take_backfill(definitions, row, QRY_USERS_INDEX, QRY_USERS, &definitions->users);
+    if (base_bytes_eq(row->key, QRY_FOREIGN_KEYS_ROW))
+        return take_backfill(definitions, row, QRY_FOREIGN_KEYS_INDEX, QRY_FOREIGN_KEYS,
+                             &definitions->foreign_keys);
     if (definitions->count == QRY_INDEXES_MAX)
         return base_status_make(BASE_DATA_LOSS, "more than %d indexes are stored", QRY_INDEXES_MAX);
     BASE_GROW(&definitions->arena, definitions->indexes, definitions->count);
@@ -158,7 +165,7 @@ static CH_WAITS struct base_status load(struct txn_client *txn, const char *data
                                         ch_time deadline, struct base_arena *pages,
                                         struct qry_definitions *definitions)
 {
-    struct txn_scan scan = { .start = QRY_VERSION_ROW, .end = QRY_DEFINITIONS_END };
+    struct txn_scan scan = { .start = QRY_FOREIGN_KEYS_ROW, .end = QRY_DEFINITIONS_END };
     struct txn_page page = { .more = true };
     struct qry_database d = { .txn = txn, .name = database, .deadline = deadline, .arena = pages };
     scan.common = txn_ended_key().key;
@@ -216,6 +223,26 @@ struct base_status qry_definitions_read(struct txn_client *txn, const char *data
     return status;
 }
 
+struct base_status qry_definitions_of_rows(const struct txn_write *rows, size_t count,
+                                           struct qry_definitions **definitions)
+{
+    struct qry_definitions *made = base_calloc(1, sizeof(*made));
+    struct base_status status = BASE_STATUS_OK;
+    made->refs = 1;
+    made->settings = CH_MESSAGE(&made->arena, qry_settings, strata__queryapi__v1__settings);
+    for (size_t i = 0; i < count && !base_failed(status); i++) {
+        const struct txn_row row = { .key = rows[i].key.key, .value = rows[i].value };
+        if (base_bytes_cmp(row.key, QRY_FOREIGN_KEYS_ROW) >= 0 &&
+            base_bytes_cmp(row.key, QRY_DEFINITIONS_END) < 0)
+            status = take_row(made, &row);
+    }
+    if (base_failed(status))
+        qry_definitions_drop(made);
+    else
+        *definitions = made;
+    return status;
+}
+
 struct base_status qry_catalog_reload(struct qry_request *request,
                                       struct qry_definitions **definitions)
 {
@@ -243,9 +270,16 @@ struct base_status qry_catalog_get(struct qry_request *request,
 
 bool qry_may_be_new(const struct qry_server *server, const struct qry_definitions *definitions)
 {
-    return definitions->complete != (QRY_USERS | QRY_INNER_KEYS) && !definitions->filling &&
-           definitions->contents != QRY_CONTENTS_OCCUPIED &&
-           ch_cell_level(server->env) >= QRY_INNER_KEYS_LEVEL;
+    uint32_t level = ch_cell_level(server->env);
+    unsigned all =
+        QRY_USERS | QRY_INNER_KEYS | (level >= QRY_FOREIGN_KEYS_LEVEL ? QRY_FOREIGN_KEYS : 0);
+    return (all & ~definitions->complete) && !definitions->filling &&
+           definitions->contents != QRY_CONTENTS_OCCUPIED && level >= QRY_INNER_KEYS_LEVEL;
+}
+
+static bool is_building(const struct qry_index *backfill)
+{
+    return backfill && backfill->state == QRY_INDEX_BUILDING;
 }
 
 bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t timestamp)
@@ -256,8 +290,8 @@ bool qry_catalog_may_have_changed(const struct qry_request *request, uint64_t ti
     HASH_FIND_STR(request->server->catalog.all, request->database, entry);
     bool may = !entry || entry->definitions->version > timestamp ||
                qry_may_be_new(request->server, entry->definitions) ||
-               (entry->definitions->inner_keys &&
-                entry->definitions->inner_keys->state == QRY_INDEX_BUILDING);
+               is_building(entry->definitions->inner_keys) ||
+               is_building(entry->definitions->foreign_keys);
     for (size_t i = 0; !may && i < entry->definitions->count; i++)
         may = entry->definitions->indexes[i].state == QRY_INDEX_BUILDING;
     if (may || now < entry->doubt_at)
@@ -374,7 +408,7 @@ struct base_status qry_settings_store(struct qry_request *request,
 
 struct base_status qry_definitions_rewrite(struct qry_request *request, struct txn_commit *commit)
 {
-    struct txn_scan scan = { .start = QRY_VERSION_ROW, .end = QRY_DEFINITIONS_END };
+    struct txn_scan scan = { .start = QRY_FOREIGN_KEYS_ROW, .end = QRY_DEFINITIONS_END };
     struct txn_key *version = BASE_NEW_ARRAY(request->arena, struct txn_key, 1);
     struct txn_write *writes = NULL;
     struct txn_page page = { .more = true };

@@ -20,7 +20,7 @@ struct qry_server;
 
 typedef Strata__Queryapi__V1__Settings qry_settings;
 
-enum { QRY_USERS_LEVEL = 4, QRY_INNER_KEYS_LEVEL = 6 };
+enum { QRY_USERS_LEVEL = 4, QRY_INNER_KEYS_LEVEL = 6, QRY_FOREIGN_KEYS_LEVEL = 8 };
 
 /* What the commits that used a set of definitions have found in its database (qry_is_new). */
 enum qry_contents {
@@ -38,11 +38,18 @@ struct qry_definitions {
     size_t count;
     uint64_t ended_id; /* of an index that has failed so, but is not stored as failed; or 0 */
     /* The backfills (build/backfill.h). NULL: it has not begun. */
-    const struct qry_index *users, *inner_keys;
+    const struct qry_index *users, *inner_keys, *foreign_keys;
     unsigned complete;            /* the extras whose backfill is ready */
     const qry_settings *settings; /* never NULL */
     enum qry_contents contents;   /* the only field that changes after loading */
 };
+
+static inline enum qry_foreign_form qry_foreign_form_of(const struct qry_definitions *definitions)
+{
+    if (definitions->complete & QRY_FOREIGN_KEYS)
+        return QRY_FOREIGN_LONG;
+    return definitions->foreign_keys ? QRY_FOREIGN_MIXED : QRY_FOREIGN_SHORT;
+}
 
 enum {
     QRY_CATALOG_MAX = 4096,           /* databases cached */
@@ -69,6 +76,9 @@ struct base_status qry_catalog_reload(
 struct base_status qry_definitions_read(
     struct txn_client *txn, const char *database, uint64_t timestamp, ch_time deadline,
     struct qry_definitions **definitions) CH_WAITS BASE_MUST_CHECK;
+/* Makes the set that these rows would store. Other rows may be among them. */
+struct base_status qry_definitions_of_rows(const struct txn_write *rows, size_t count,
+                                           struct qry_definitions **definitions) BASE_MUST_CHECK;
 void qry_definitions_drop(struct qry_definitions *definitions);
 
 /* Whether a commit with these definitions must ask qry_is_new. Such a commit may change them. */

@@ -21,6 +21,8 @@ struct qry_read {
     struct txn_page mapped; /* the last page with mapped rows, in the request's arena */
     size_t rows_scanned;    /* of all pages */
     uint64_t ended_at; /* when an index's id last ended, as read along with the version; or 0 */
+    enum qry_foreign_form foreign_form; /* of the snapshot at foreign_form_at, unless that is 0 */
+    uint64_t foreign_form_at;
 };
 
 /* Whether it belongs to a read-write transaction, which conflicts with the writers of what it has

@@ -173,8 +173,8 @@ static CH_WAITS outcome_t send(struct qry_committing *c, struct txn_guess *guess
         commit.read_ranges = reads->ranges;
         commit.read_range_count = reads->range_count;
     }
-    if (c->is_first)
-        qry_backfills_spare(&commit, request->arena);
+    if (c->spared)
+        qry_backfills_spare(&commit, c->spared, request->arena);
     if (!c->hold)
         commit.idempotency_id = qry_commit_id(request->server->env, request->arena);
     c->locks = c->locks == QRY_LOCKS_TAKEN ? c->locks : QRY_LOCKS_OF_READS;
@@ -245,8 +245,9 @@ static CH_WAITS outcome_t try_read(struct qry_committing *c, enum qry_step step)
         return end(c, status);
     if (outdated)
         return end_outdated(c);
-    c->is_first = !c->happened_at && !c->request->scope.own &&
-                  qry_is_new(c->request, c->definitions, c->read_at);
+    bool is_first = !c->happened_at && !c->request->scope.own &&
+                    qry_is_new(c->request, c->definitions, c->read_at);
+    c->spared = is_first ? qry_extras_of_level(c->request->server) : 0;
     status = qry_writes_make(c);
     c->committed_at = c->happened_at ? c->happened_at : c->read_at;
     if (base_failed(status) || c->write_count == 0 || c->happened_at)

@@ -39,7 +39,7 @@ struct qry_committing {
     struct txn_write *writes;
     size_t write_count, write_cap;
     bool expires_unindexed; /* some try has written such an entity (upkeep.h) */
-    bool is_first;          /* this try has found the database new (build/backfill.h) */
+    unsigned spared;        /* the backfills that this try stores as ready (build/backfill.h) */
 };
 
 /* Checks the mutations and lays them out, before the first try. */

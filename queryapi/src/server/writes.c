@@ -2,7 +2,8 @@
  * old and new index rows. */
 #include "attempts.h"
 #include "build/backfill.h"
-#include "index/entries.h"
+#include "build/foreign_keys.h"
+#include "index/long_form.h"
 #include "queryapi/weight.h"
 #include "run/fence.h"
 #include "upkeep/upkeep.h"
@@ -23,7 +24,7 @@ static int64_t bytes_of(struct base_bytes key, struct base_bytes value,
 {
     size_t bytes = key.len + value.len;
     for (size_t i = 0; i < entries->count; i++)
-        if (!(entries->items[i].unsure & ~extras))
+        if (!(entries->items[i].unsure & ~extras) && !entries->items[i].outdated)
             bytes += entries->items[i].key.len + entries->items[i].value.len;
     return (int64_t)bytes;
 }
@@ -38,13 +39,31 @@ static struct base_status new_entries(struct qry_committing *c, const struct qry
     struct base_status status =
         qry_entries_of(change->entity, extras, all->indexes, all->count, arena, out);
     if (!base_failed(status) || !change->old_entity || (all->complete & QRY_INNER_KEYS) ||
-        qry_inner_keys_fit(change->old_entity, all->indexes, all->count, arena))
+        qry_inner_keys_fit(change->old_entity, extras, all->indexes, all->count, arena))
         return status;
     base_status_free(&status);
-    return qry_entries_of(change->entity, extras & QRY_USERS, all->indexes, all->count, arena, out);
+    return qry_entries_of(change->entity, extras & ~QRY_INNER_KEYS, all->indexes, all->count, arena,
+                          out);
 }
 
-static struct base_status add_writes(struct qry_committing *c, struct qry_change *change)
+/* While foreign keys may have either form, a commit deletes the rows of both. If those are too
+ * many, it looks up which form the entity has. No build changes the form of such an entity
+ * (qry_entries_add_long_form), so the answer holds for as long as the entity's row does. */
+static CH_WAITS struct base_status old_entries(struct qry_committing *c, const qry_entity *entity,
+                                               struct qry_entries *out)
+{
+    const struct qry_definitions *all = c->definitions;
+    struct base_arena *arena = c->request->arena;
+    enum qry_foreign_form form = qry_foreign_form_of(all);
+    qry_entries_of_stored(entity, form, all->indexes, all->count, arena, out);
+    if (form != QRY_FOREIGN_MIXED || qry_entries_fit_a_commit(out, entity->key))
+        return BASE_STATUS_OK;
+    BASE_TRY(qry_foreign_form_look_up(c->request, c->read_at, entity, arena, &form));
+    qry_entries_of_stored(entity, form, all->indexes, all->count, arena, out);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status add_writes(struct qry_committing *c, struct qry_change *change)
 {
     struct base_arena *arena = c->request->arena;
     struct qry_entries old = { 0 }, new = { 0 };
@@ -63,21 +82,20 @@ static struct base_status add_writes(struct qry_committing *c, struct qry_change
     change->changed = true;
     if (c->happened_at)
         return BASE_STATUS_OK;
-    unsigned extras = qry_extras_indexed(c->request->server, c->definitions);
+    unsigned extras = qry_extras_indexed(c->request->server, c->definitions) | c->spared;
     if (change->entity) {
         c->expires_unindexed |=
             qry_expires_unindexed(c->definitions->settings, change->key, change->entity, arena);
         BASE_TRY(new_entries(c, change, extras, &new));
     }
     if (change->old_entity)
-        qry_entries_of_stored(change->old_entity, c->definitions->indexes, c->definitions->count,
-                              arena, &old);
+        BASE_TRY(old_entries(c, change->old_entity, &old));
     struct base_bytes old_value = c->values[change - c->changes.items].value;
     int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value, &new, extras) : 0;
     int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_value, &old, extras) : 0;
     int64_t limited = bytes_of(row.key.key, row.value, &new, QRY_USERS);
     if (limited > QRY_ROWS_BYTES_MAX &&
-        limited > bytes_of(row.key.key, old_value, &old, extras & QRY_USERS))
+        limited > bytes_of(row.key.key, old_value, &old, extras & ~QRY_INNER_KEYS))
         return qry_too_heavy(change->key, arena);
     c->grown += new_bytes - old_bytes;
     reserve_writes(c, old.count + new.count + 1);

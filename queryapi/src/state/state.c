@@ -163,7 +163,8 @@ struct base_status qry_state_check_past(struct qry_database d, uint64_t timestam
 
 bool qry_row_is_content(struct base_bytes key)
 {
-    return !base_bytes_eq(key, QRY_VERSION_ROW) && !base_bytes_eq(key, QRY_USERS_ROW);
+    return !base_bytes_eq(key, QRY_VERSION_ROW) && !base_bytes_eq(key, QRY_USERS_ROW) &&
+           !base_bytes_eq(key, QRY_FOREIGN_KEYS_ROW);
 }
 
 struct base_status qry_state_has_rows(struct qry_database d, struct qry_state *state,

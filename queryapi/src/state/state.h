@@ -11,6 +11,9 @@
 #define QRY_MARK_ROW BASE_BYTES_LIT("\0restoring")
 #define QRY_FIRST_ROW BASE_BYTES_LIT("\2") /* behind the txlayer's notes */
 /* These rows have no group, so each shard of the database has them. */
+/* The state of the backfill of foreign keys is an Index message. It lies before the version, so
+ * that the commands of older releases do not load it as an index. */
+#define QRY_FOREIGN_KEYS_ROW BASE_BYTES_LIT("MU")
 #define QRY_VERSION_ROW BASE_BYTES_LIT("MV")
 #define QRY_SETTINGS_ROW BASE_BYTES_LIT("MW")
 /* The state of the backfill of users is the definition with the id QRY_USERS_INDEX. */
@@ -36,8 +39,8 @@ struct base_status qry_state_check_past(struct qry_database database,
 /* The mark that makes `operation` the owner of a fill in order to abandon it. It begins as `mark`
  * does, so the fill can still be resumed, unless 1.2.0 has marked it. */
 const char *qry_mark_abandoned(struct base_arena *arena, const char *mark, const char *operation);
-/* Whether the range has a row other than the version and the state of the backfill of users. A
- * database keeps those two when its last entity is deleted. The range joins the state's read set,
+/* Whether the range has a row other than the version and the states of the backfills. A
+ * database keeps those when its last entity is deleted. The range joins the state's read set,
  * in place of any earlier range. */
 struct base_status qry_state_has_rows(struct qry_database database, struct qry_state *state,
                                       struct txn_range range, bool *has) CH_WAITS BASE_MUST_CHECK;

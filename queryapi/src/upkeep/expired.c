@@ -119,8 +119,8 @@ static size_t commit_size(const struct qry_expiry *x, const struct qry_stored *s
     if (!x->urgent)
         return BATCH;
     if (base_status_drop(qry_stored_entity(stored, &arena, &entity)) == BASE_OK)
-        qry_entries_of_stored(entity, x->definitions->indexes, x->definitions->count, &arena,
-                              &entries);
+        qry_entries_of_stored(entity, qry_foreign_form_of(x->definitions), x->definitions->indexes,
+                              x->definitions->count, &arena, &entries);
     base_arena_free(&arena);
     return entries.count < URGENT_ROWS ? URGENT_ROWS / (entries.count + 1) : BATCH;
 }

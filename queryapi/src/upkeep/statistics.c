@@ -253,12 +253,13 @@ static void count_entity(struct counting *c, struct scope *scope, const qry_enti
     struct qry_entries entries;
     struct base_bytes kind = ch_bytes_of(entity->key->path[entity->key->n_path - 1]->kind);
     int64_t numbers[NUMBERS] = { 1, (int64_t)bytes };
-    qry_entries_of_stored(entity, c->definitions->indexes, c->definitions->count, &c->entity,
-                          &entries);
-    for (size_t i = 0; i < entries.count; i++)
-        c->extras |= entries.items[i].unsure;
+    qry_entries_of_stored(entity, qry_foreign_form_of(c->definitions), c->definitions->indexes,
+                          c->definitions->count, &c->entity, &entries);
+    c->extras |= qry_extras_of(entity);
     for (size_t i = 0; i < entries.count; i++) {
         const struct qry_entry *entry = &entries.items[i];
+        if (entry->outdated)
+            continue;
         size_t at = entry->key.data[0] == QRY_ROWS_COMPOSITE ? COMPOSITE : BUILTIN;
         numbers[at]++;
         numbers[at + 1] += (int64_t)(entry->key.len + entry->value.len);

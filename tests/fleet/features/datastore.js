@@ -66,6 +66,16 @@ const DATASTORE = [{
     assert.deepStrictEqual(await orderIds(client, "SELECT * FROM Link WHERE target.__key__ = KEY(File, 'a')"), [1, 3]);
   },
 }, {
+  name: 'keys of other databases',
+  async use(client) {
+    const refund = (databaseId, i) => ({ key: { path: [{ kind: 'Refund', id: i + 1 }] }, properties: { to: { keyValue: key(databaseId, 'Account', 'zoe') } } });
+    await upsert(client, 'orders', ['orders', 'bank', 'clone'].map(refund));
+  },
+  async verify(client) {
+    assert.deepStrictEqual(await orderIds(client, "SELECT * FROM Refund WHERE to = KEY(Account, 'zoe')"), [1]);
+    assert.deepStrictEqual(await orderIds(client, "SELECT * FROM Refund WHERE to = KEY(DATABASE('bank'), Account, 'zoe')"), [2]);
+  },
+}, {
   name: 'a deleted index that waits for its drop',
   index: (client, ...args) => client.strata('index', ...args, '--database', 'orders'),
   load(client) {
@@ -108,6 +118,7 @@ const DATASTORE = [{
   async verify(client) {
     await assert.rejects(client.strata('backup', 'clone', '--database', database('bank'), '--at', '0s', '--as', database('clone'), '--replace', '--yes'), /protect/);
     assert.deepStrictEqual([await client.count('clone', 'Sale'), await client.count('clone', 'Frame')], [ORDERS, 0]);
+    assert.strictEqual(await client.count('clone', "Refund WHERE to = KEY(Account, 'zoe')"), 2); // One of them named the clone before it existed.
   },
 }, {
   name: "imports of other databases' JSON, and of a table without a header",

@@ -18,10 +18,23 @@ echo 'args: [--retention=3s, --sweep-every=1s, --sweep-behind=2s]' >>"$dir/jobs/
 refuses 'look for backups' backup list "$dir/typo"
 [ ! -e "$dir/typo" ] || fail "backup list has made a folder"
 
-# A database whose last entity is deleted counts as absent, although it keeps two rows.
+# A database whose last entity is deleted counts as absent, although it keeps a few rows.
 shows '' put Task/1 '{}' --database emptied
 shows '' delete Task/1 --database emptied
 refuses 'nothing to back up' backup create "$dir/emptied"
+
+# Under another name, own keys go on matching, and a key of the database with that name becomes an own key.
+link() { echo '{"key": {"path": [{"kind": "Link", "id": '"$1"'}]}, "properties": {"to": {"keyValue": {"partitionId": {"projectId": "p", "databaseId": "'"$2"'"}, "path": [{"kind": "Task", "id": 1}]}}}}'; }
+links() { "$strata" gql 'SELECT __key__ FROM Link WHERE to = KEY(Task, 1)' --database "$1" 2>&1 | grep -o 'Link/[0-9]' | paste -sd' '; }
+{ link 1 links; link 2 named; } >"$dir/links.jsonl"
+shows 'imported 2' import "$dir/links.jsonl" --database links
+shows made backup create "$dir/links"
+shows restored backup restore "$dir/links" --database projects/p/databases/links --as projects/p/databases/named
+same "$(links named)" 'Link/1 Link/2' 'the restored links'
+shows 'exported 2' export "$dir/exported.jsonl" --database links
+shows 'imported 2' import "$dir/exported.jsonl" --database imported
+same "$(links imported)" Link/1 'the imported links'
+for database in links named imported; do shows '' delete Link/1 Link/2 --database $database; done
 
 # The commands about data.
 printf 'indexes:\n- kind: Task\n  properties:\n  - name: n\n  - name: text\n' >"$dir/index.yaml"

@@ -47,7 +47,7 @@ static void row_add(struct effect *e, struct base_bytes key, const struct txn_wr
         e->version = write->is_delete ? REMOVED : SET;
     } else if (key.data[1] == 'W') {
         e->settings = true;
-    } else if (base_bytes_eq(key, QRY_USERS_ROW)) {
+    } else if (base_bytes_eq(key, QRY_USERS_ROW) || base_bytes_eq(key, QRY_FOREIGN_KEYS_ROW)) {
         e->index_rows |= !write->is_delete; /* It defines no index that a client could see. */
     } else if (key.data[1] == 'X') {
         ProtobufCMessage *index;

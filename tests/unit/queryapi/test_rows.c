@@ -4,6 +4,9 @@
 
 #include "sample.h"
 
+#define KEY_IN(partition, kind) \
+    "{'keyValue':{'partitionId':{" partition "},'path':[{'kind':'" kind "','id':'1'}]}}"
+
 /* In the documented order, all types through; equal ones share a line's number. */
 static const struct {
     int rank;
@@ -46,12 +49,27 @@ static const struct {
     { 29, "{'keyValue':{'path':[{'kind':'A','id':'2'}]}}" },
     { 30, "{'keyValue':{'path':[{'kind':'A','name':'1'}]}}" },
     { 31, "{'keyValue':{'path':[{'kind':'AA','id':'1'}]}}" },
+    { 31, KEY_IN("'projectId':'p'", "AA") },
+    { 32, KEY_IN("'projectId':'p','namespaceId':'z'", "A") },
+    { 33, KEY_IN("'projectId':'a'", "A") },
+    { 34, KEY_IN("'projectId':'a'", "B") },
+    { 35, KEY_IN("'projectId':'a','namespaceId':'n'", "A") },
+    { 36, KEY_IN("'projectId':'a','databaseId':'d'", "A") },
+    { 37, KEY_IN("'projectId':'p','databaseId':'d'", "A") },
 };
+
+/* Encodes a value of an entity in the default database of the project p. */
+static void put_value(struct base_buf *out, const qry_value *value)
+{
+    qry_partition home = GOOGLE__DATASTORE__V1__PARTITION_ID__INIT;
+    home.project_id = ch_data_str("p");
+    qry_put_value_in(out, value, &home);
+}
 
 static void put_descending(struct base_buf *out, const qry_value *value)
 {
     struct base_buf plain = { 0 };
-    qry_put_value(&plain, value);
+    put_value(&plain, value);
     qry_put_flipped(out, base_buf_keep(&arena, &plain));
 }
 enum { ORDERED = sizeof(ordered) / sizeof(ordered[0]) };
@@ -62,7 +80,7 @@ Test(rows, values_are_ordered)
 {
     struct base_buf up[ORDERED] = { 0 }, down[ORDERED] = { 0 };
     for (int i = 0; i < ORDERED; i++) {
-        qry_put_value(&up[i], VALUE_OF(ordered[i].json));
+        put_value(&up[i], VALUE_OF(ordered[i].json));
         put_descending(&down[i], VALUE_OF(ordered[i].json));
     }
     for (int i = 0; i < ORDERED; i++)
@@ -92,11 +110,11 @@ Test(rows, values_are_taken_apart)
         for (int descending = 0; descending < 2; descending++) {
             struct base_buf row = { 0 }, plain = { 0 }, wanted = { 0 }, again = { 0 };
             qry_value *back;
-            qry_put_value(&wanted, VALUE_OF(ordered[i].json));
+            put_value(&wanted, VALUE_OF(ordered[i].json));
             if (descending)
                 put_descending(&row, VALUE_OF(ordered[i].json));
             else
-                qry_put_value(&row, VALUE_OF(ordered[i].json));
+                put_value(&row, VALUE_OF(ordered[i].json));
             size_t len = row.len;
             base_buf_put_str(&row, "tail");
             struct base_bytes in = base_buf_bytes(&row);
@@ -105,7 +123,7 @@ Test(rows, values_are_taken_apart)
             cr_assert(base_bytes_eq(base_buf_bytes(&plain), base_buf_bytes(&wanted)));
             cr_assert(qry_value_decode(base_buf_bytes(&plain), &arena, &back), "%s",
                       ordered[i].json);
-            qry_put_value(&again, back);
+            put_value(&again, back);
             cr_assert(base_bytes_eq(base_buf_bytes(&again), base_buf_bytes(&wanted)), "%s",
                       ordered[i].json);
             for (size_t cut = 0; cut < len; cut++) { /* a damaged row is refused, not misread */
