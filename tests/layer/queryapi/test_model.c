@@ -206,6 +206,16 @@ static CH_WAITS void check_nothing_is_left(struct model_checker *w)
     cr_assert_eq(left, 0u, "%zu rows are left when no entity is", left);
 }
 
+/* Raises the level to 8. The filter on a key of another database waits for the backfill. */
+static CH_WAITS void backfill_foreign_keys(struct model_checker *w)
+{
+    ch_cell_level_learn(w->t->server->env, BASE_BYTES_LIT("8"));
+    bed_call(w->t, RUN_QUERY,
+             "{'projectId':'%s','gqlQuery':{'allowLiterals':true,'queryString':"
+             "'SELECT * FROM K WHERE p = KEY(DATABASE(\\u0027d\\u0027), Z, 2)'}}",
+             w->project);
+}
+
 BED_TEST(random_queries_agree_with_the_model)
 {
     struct model_checker *w = calloc(1, sizeof(*w));
@@ -214,12 +224,14 @@ BED_TEST(random_queries_agree_with_the_model)
         model_use_inner_keys(seed % 2 == 0);
         model_use_foreign_keys(seed > 1);
         if (seed > 1)
-            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("8"));
+            ch_cell_level_learn(t->server->env, base_bytes_str(seed == 2 ? "7" : "8"));
         for (; w->model.count < MODEL_ENTITIES; w->model.count++) {
             model_make_entity(&w->model, &w->model.entities[w->model.count], w->model.count + 1);
             store(w, w->model.count);
         }
         ((struct qry_config *)t->server->config)->statistics_every = 0; /* they would be left */
+        if (seed == 2)
+            backfill_foreign_keys(w);
         for (int i = 0; i < QUERIES; i++) {
             if (i == QUERIES / 4) /* the first seed begins with the cursors of 1.1.0 */
                 ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
