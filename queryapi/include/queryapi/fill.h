@@ -42,9 +42,6 @@ struct qry_fill {
     size_t last_count;
     struct txn_key *probes; /* invariant 5 */
     size_t probe_count;
-    bool is_clone;        /* The source is in this cluster, so its rows prove their level. */
-    bool met_foreign_key; /* A page had a key in the long form (entity/rows.h). */
-    bool met_own_name;    /* Such a key named the destination. */
 
     /* ---- The caller may set these too. ---- */
     /* Changes a row before it is written, and before `moves` does. `database` is the destination,
@@ -55,6 +52,11 @@ struct qry_fill {
     /* Chooses a few rows for the last commit, beside the definitions. */
     bool (*comes_last)(struct base_bytes key);
     void *self;
+
+    /* ---- private too ---- */
+    bool is_clone;        /* The source is in this cluster, so its rows prove their level. */
+    bool met_foreign_key; /* A page had a key in the long form (entity/rows.h). */
+    bool met_own_name;    /* Such a key named the destination. */
 };
 
 /* Makes the run the owner. It fails as qry_database_ask does. QRY_DO_RESUME also gives
