@@ -283,6 +283,7 @@ async function write(folder) {
   await addUser();
   await addLink();
   await addForeignKey();
+  await post('allocateIds', { keys: [{ path: [{ kind: 'Note' }] }] }); // Level 8: the stored counter of ids.
   await makeEnded(folder);
   await transfer(8);
   await makeHistory();

@@ -10,11 +10,12 @@
 enum { WORD_BYTES_MAX = 80 };
 
 static const struct ch_level levels[] = {
-    [8] = { "unreleased", "allocated ids that never repeat; transactions that begin with a long query; indexes of keys of other databases" },
+    [8] = { "unreleased",
+            "allocated ids that never repeat; transactions that begin with a long query; "
+            "indexes of keys of other databases; deleting a project" },
     [7] = { "1.5.0",
             "backups that record their feature level; automatic replacement of lost txservers; "
-            "materialized views with Google's rules for NULL, and with long rows; "
-            "deleting a project" },
+            "materialized views with Google's rules for NULL, and with long rows" },
     [6] = { "1.4.0", "materialized views; automatic scaling; indexes of keys inside entity values; "
                      "compressed logs; separate files for old versions; imports, clones and bulk "
                      "deletes that outlive their server" },

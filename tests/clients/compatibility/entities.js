@@ -71,11 +71,14 @@ row('Value.null_value Value.boolean_value Value.integer_value Value.double_value
 row('Value.timestamp_value', 'Truncated to microseconds, and sorted among the integers.', async () => {
   assert.strictEqual((await keeps('time', { timestamp_value: { seconds: 5, nanos: 1999 } })).timestamp_value.nanos, 1000);
 });
-row('Value.blob_value Value.geo_point_value Value.key_value', 'Blobs sort among the strings. Points and keys come last. A key may name another project or database, or a reserved kind. **Indexes keep only its namespace and path**, so filters ignore the rest, and projections show the query\'s project and database.', async () => {
+row('Value.blob_value Value.geo_point_value Value.key_value', 'Blobs sort among the strings. Points and keys come last. A key may name another project or database, or a reserved kind. Keys of the entity\'s own database sort first, and then [the others](../guide/datastore.md#keys-of-other-databases) by project and database.', async () => {
   assert.deepStrictEqual((await keeps('blob', { blob_value: Buffer.from([0, 255]) })).blob_value, Buffer.from([0, 255]));
   assert.strictEqual((await keeps('point', { geo_point_value: { latitude: 1, longitude: 2 } })).geo_point_value.longitude, 2);
   const other = { key_value: { partition_id: { project_id: 'other' }, ...key('K', 'a') } };
   assert.strictEqual((await keeps('key', other)).key_value.partition_id.project_id, 'other');
+  await commit([upsert(key('Reference', 'a'), { v: other }), upsert(key('Reference', 'b'), { v: { key_value: key('K', 'a') } })]);
+  assert.strictEqual(await names({ kind: kind('Reference'), filter: where('v', 'EQUAL', other) }), 'a');
+  assert.strictEqual(await names({ kind: kind('Reference'), order: [{ property: { name: 'v' } }] }), 'b a');
 });
 row('Value.entity_value', 'Properties are indexed as `outer.inner`. Only an [App Engine user](../guide/datastore.md#queries) can also be compared as a whole. A key without a project gets the request\'s. A complete key is indexed as [`outer.__key__`](../guide/datastore.md#keys-inside-entity-values).', async () => {
   await put(key('Nested', 'a'), { v: ent({ q: int(1) }) });
@@ -153,7 +156,7 @@ row('LookupRequest.read_options RunQueryRequest.read_options RunAggregationQuery
   }
   await refused('INVALID_ARGUMENT', 'ReadConsistency must be specified.', 'Lookup', { keys: [key('K', 'a')], read_options: { read_consistency: 0 } });
 }, 'may answer `EVENTUAL` from an older state');
-row('ReadOptions.read_time', 'Any microsecond of the last hour, or of seven days with point-in-time recovery. Queries use the indexes of that time.', async () => {
+row('ReadOptions.read_time', 'Any microsecond of the last hour, or of seven days with point-in-time recovery. Queries use the indexes of that time. A time before the database\'s deletion is NOT_FOUND.', async () => {
   const old = (await put(key('Past', 'a'), { v: int(1) })).mutation_results[0].update_time;
   await put(key('Past', 'a'), { v: int(2) });
   assert.strictEqual((await get(key('Past', 'a'), { read_options: { read_time: old } })).v.integer_value, '1');

@@ -66,6 +66,19 @@ const DATASTORE = [{
     assert.deepStrictEqual(await orderIds(client, "SELECT * FROM Link WHERE target.__key__ = KEY(File, 'a')"), [1, 3]);
   },
 }, {
+  name: 'allocated ids, which a restore or a recovery must not give out again',
+  given: new Set(),
+  use(client) {
+    return this.verify(client);
+  },
+  async verify(client) {
+    const { keys } = await client.datastore('allocateIds', 'orders', { keys: range(100).map(() => ({ path: [{ kind: 'Sale' }] })) });
+    for (const { path: [{ id }] } of keys) {
+      assert(!this.given.has(id), id);
+      this.given.add(id);
+    }
+  },
+}, {
   name: 'keys of other databases',
   async use(client) {
     const refund = (databaseId, i) => ({ key: { path: [{ kind: 'Refund', id: i + 1 }] }, properties: { to: { keyValue: key(databaseId, 'Account', 'zoe') } } });
