@@ -198,6 +198,62 @@ bool tab_file_is_stale(const file_meta *file, const struct tab_schema *schema, i
     return false;
 }
 
+/* ---- garbage that another file pins ---- */
+
+/* Both ends are included. Without cells, `first_us` is the greater one. */
+struct times {
+    int64_t first_us, last_us;
+};
+
+/* The outer bounds of quantiles are exact, and a column's greatest timestamp is its newest. */
+static struct times times_of(const file_meta *file, uint32_t id)
+{
+    const struct times all = { .first_us = INT64_MIN, .last_us = INT64_MAX };
+    const struct times none = { .first_us = INT64_MAX, .last_us = INT64_MIN };
+    if (!file->n_contents)
+        return file->group != TAB_CHANGES && may_have(file, id) ? all : none;
+    const family_contents *family = contents_of(file, id);
+    if (!family || !family->n_newest_us)
+        return none;
+    struct times times = { .first_us = tab_quantile(family->newest_us, 0),
+                           .last_us = tab_quantile(family->newest_us, family->n_newest_us - 1) };
+    if (family->n_superseded_us)
+        times.first_us = MIN(times.first_us, tab_quantile(family->superseded_us, 0));
+    return times;
+}
+
+/* Whether it pins some of the family's entries that have these times and numbers up to `seq`. */
+static bool pins_times(const file_meta *file, const struct tab_family *family, struct times times,
+                       uint64_t seq)
+{
+    if (!family->aggregate && file->seq_min >= seq)
+        return false;
+    struct times own = times_of(file, family->id);
+    return MAX(own.first_us, times.first_us) <= MIN(own.last_us, times.last_us);
+}
+
+bool tab_file_pins_cell(const file_meta *file, const struct tab_family *family,
+                        const struct tab_key *cell, struct base_bytes plain_row)
+{
+    const struct times time = { .first_us = cell->timestamp_us, .last_us = cell->timestamp_us };
+    return pins_times(file, family, time, cell->seq) &&
+           base_bytes_cmp(ch_bytes_of(file->first_row), plain_row) <= 0 &&
+           base_bytes_cmp(plain_row, ch_bytes_of(file->last_row)) <= 0;
+}
+
+bool tab_file_pins(const file_meta *file, const file_meta *other, const struct tab_schema *schema)
+{
+    if (!tab_files_overlap(file, other))
+        return false;
+    for (size_t i = 0; i < schema->family_count; i++) {
+        const struct tab_family *family = &schema->families[i];
+        if (family->gc.kind != TAB_GC_KEEP &&
+            pins_times(file, family, times_of(other, family->id), other->seq_max))
+            return true;
+    }
+    return false;
+}
+
 /* ---- deletions ---- */
 
 bool tab_files_overlap(const file_meta *a, const file_meta *b)

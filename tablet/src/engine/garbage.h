@@ -8,8 +8,9 @@
 /* A rewrite keeps the changes from this time on. The table must have a change stream. */
 int64_t tab_changes_kept_from_us(const struct tab_schema *schema, int64_t now_us);
 
-/* What a rewrite of the file would drop. The shares are lower bounds, but for the error of the
- * quantiles. So the file that a rewrite makes shows no garbage until more of it expires. */
+/* What a rewrite of the file would drop if no other file pins it. The shares are lower bounds, but
+ * for the error of the quantiles. So the file that such a rewrite makes shows no garbage until more
+ * of it expires. */
 struct tab_garbage {
     double collected;  /* by garbage rules, with old tokens and changes */
     double dropped;    /* in families that were dropped */
@@ -27,9 +28,9 @@ double tab_file_guess_expired(const Strata__Tablet__V1__SstableMeta *file,
 /* When age alone ends the file's entries. */
 struct tab_expiry {
     int64_t from_us; /* hardly any cell expires before */
-    /* After this time the file can be deleted unread. The cells that it overwrites or outranks in
-     * other files are no newer than its own, so they have expired too. INT64_MAX: it has a
-     * deletion, a cell that age alone does not end, or no `contents`. */
+    /* After this time the file can be deleted unread, unless another one pins it. The cells that
+     * it outranks in other files are older than its own, so they have expired too. INT64_MAX: it
+     * has a deletion, a cell that age alone does not end, or no `contents`. */
     int64_t all_us;
     bool counts_versions; /* so newer cells may end some of them sooner */
 };
@@ -40,6 +41,18 @@ struct tab_expiry tab_file_expiry(const Strata__Tablet__V1__SstableMeta *file,
  * that nobody has been able to read for a quarter of their retention. */
 bool tab_file_is_stale(const Strata__Tablet__V1__SstableMeta *file, const struct tab_schema *schema,
                        int64_t now_us);
+
+/* Garbage reappears when its rule is loosened or a newer version is deleted. If one entry of a cell
+ * had been dropped and another had not, the cell would reappear with a value that was overwritten,
+ * or with a part of its aggregate. So a file *pins* the entries of a cell in other sources, if it
+ * may have an older value of that cell or any part of it. Only a rewrite that includes the file
+ * may drop them as garbage. */
+bool tab_file_pins_cell(const Strata__Tablet__V1__SstableMeta *file,
+                        const struct tab_family *family, const struct tab_key *cell,
+                        struct base_bytes plain_row);
+/* False proves that `file` pins no cell of `other` that has a garbage rule. */
+bool tab_file_pins(const Strata__Tablet__V1__SstableMeta *file,
+                   const Strata__Tablet__V1__SstableMeta *other, const struct tab_schema *schema);
 
 /* Whether both may have cells or deletions of one row. */
 bool tab_files_overlap(const Strata__Tablet__V1__SstableMeta *a,

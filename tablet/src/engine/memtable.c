@@ -37,6 +37,7 @@ struct tab_memtable {
     uint32_t refs;
     uint64_t entries, seq_max, segment, round;
     uint64_t newest; /* the greatest number in a key */
+    int64_t begun_us;
     tab_prefix_marks marks;
     const tab_prefix_mark *marked; /* of `marks`, the one that was added to last; or NULL */
 };
@@ -189,6 +190,16 @@ void tab_memtable_note(struct tab_memtable *memtable, uint64_t seq, uint64_t seg
         memtable->seq_max = seq;
     if (segment < memtable->segment)
         memtable->segment = segment;
+}
+
+void tab_memtable_set_begun_us(struct tab_memtable *memtable, int64_t time_us)
+{
+    memtable->begun_us = time_us;
+}
+
+int64_t tab_memtable_begun_us(const struct tab_memtable *memtable)
+{
+    return memtable->begun_us;
 }
 
 size_t tab_memtable_bytes(const struct tab_memtable *memtable)

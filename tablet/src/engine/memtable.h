@@ -21,6 +21,9 @@ const tab_prefix_marks *tab_memtable_marks(const struct tab_memtable *memtable);
 /* Notes a record's number and log segment. A range deletion has no entries here, but its number
  * must be remembered. */
 void tab_memtable_note(struct tab_memtable *memtable, uint64_t seq, uint64_t segment);
+/* The time of its first record; 0: not known. */
+void tab_memtable_set_begun_us(struct tab_memtable *memtable, int64_t time_us);
+int64_t tab_memtable_begun_us(const struct tab_memtable *memtable);
 
 size_t tab_memtable_bytes(const struct tab_memtable *memtable);
 size_t tab_memtable_used(const struct tab_memtable *memtable); /* of those bytes */

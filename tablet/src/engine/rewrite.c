@@ -251,9 +251,11 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
         ranges[i] =
             (struct tab_range_delete){ ch_bytes_of(job->ranges[i]->start),
                                        ch_bytes_of(job->ranges[i]->end), job->ranges[i]->seq };
-    struct tab_keep keep = { .major = job->major };
+    struct tab_keep keep = { .major = job->major,
+                             .others = job->others,
+                             .other_count = job->n_others };
     tab_row_reader_init(&keep.reader, NULL, work.schema, ranges, job->n_ranges, job->clean_seq,
-                        job->now_us);
+                        job->now_us - job->rules_lag_us);
     keep.reader.gaps = job->gaps;
     struct tab_merge *merge = sources_merge(&work, memtables, memtable_count);
     struct base_status status = BASE_STATUS_OK;

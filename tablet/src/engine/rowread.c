@@ -5,6 +5,7 @@
 
 #include "base/search.h"
 #include "chassis/fiber.h"
+#include "garbage.h"
 #include "metadata/metadata_key.h"
 #include "sstable/change.h"
 #include "token.h"
@@ -203,11 +204,17 @@ static bool deleted(struct tab_row_reader *reader, const struct tab_key *key)
            key->seq < reader->column_deleted || hiding_range(reader, key);
 }
 
+/* Whether a newer entry of the same cell has just been applied. */
+static bool repeats_cell(const struct tab_row_reader *reader, const struct tab_key *key)
+{
+    return reader->any_in_column && reader->last_timestamp == key->timestamp_us;
+}
+
 /* Applies the next cell of the current column. True: it is live. */
 static bool admit_cell(struct tab_row_reader *reader, const struct tab_key *key)
 {
     /* An older value of the same cell counts only as a part of an aggregate. */
-    if (reader->any_in_column && reader->last_timestamp == key->timestamp_us)
+    if (repeats_cell(reader, key))
         return reader->family->aggregate && reader->last_live && !deleted(reader, key);
     /* The garbage rules count versions from the newest, so no seek may have gone back. */
     BASE_ASSERT(!reader->any_in_column || key->timestamp_us < reader->last_timestamp);
@@ -278,6 +285,28 @@ static bool is_token(const struct tab_key *key)
     return key->kind == TAB_CELL && key->family_id == TAB_TOKENS;
 }
 
+static bool is_pinned(struct tab_keep *keep, const struct tab_key *key)
+{
+    struct base_bytes row = tab_key_plain(key->row, true, &keep->reader.scratch);
+    for (size_t i = 0; i < keep->other_count; i++)
+        if (tab_file_pins_cell(keep->others[i], keep->reader.family, key, row))
+            return true;
+    return false;
+}
+
+/* Pinned garbage counts as live, so all parts of such an aggregate stay with its newest one. */
+static bool keep_cell(struct tab_keep *keep, const struct tab_key *key)
+{
+    struct tab_row_reader *reader = &keep->reader;
+    bool repeats = repeats_cell(reader, key);
+    if (admit_cell(reader, key))
+        return true;
+    if (repeats || deleted(reader, key))
+        return false;
+    reader->last_live = is_pinned(keep, key);
+    return reader->last_live;
+}
+
 bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct base_bytes value)
 {
     struct tab_row_reader *reader = &keep->reader;
@@ -289,7 +318,9 @@ bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct bas
     }
     if (!enter(reader, key))
         return is_token(key) && tab_token_is_kept(key->timestamp_us, reader->now_us);
-    return admit(reader, key, value) && (key->kind == TAB_CELL || !keep->major);
+    if (key->kind == TAB_CELL)
+        return keep_cell(keep, key);
+    return admit(reader, key, value) && !keep->major;
 }
 
 /* ---- reading ---- */

@@ -131,6 +131,9 @@ struct base_status tab_row_reader_status(const struct tab_row_reader *reader) BA
 struct tab_keep {
     struct tab_row_reader reader; /* for its row state; it has no merge */
     bool major;                   /* deletions hide nothing in other files, so they go too */
+    /* These files are not rewritten, so the garbage that they pin stays (garbage.h). */
+    Strata__Tablet__V1__SstableMeta *const *others;
+    size_t other_count;
 };
 /* Whether to write the entry, which is the next one in key order. */
 bool tab_keep_entry(struct tab_keep *keep, const struct tab_key *key, struct base_bytes value);

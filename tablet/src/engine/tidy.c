@@ -46,6 +46,16 @@ static bool overlaps_in_group(const file_meta *a, const file_meta *b)
     return a->group == b->group && tab_files_overlap(a, b);
 }
 
+/* Whether a file that the plan leaves out pins this one. */
+static bool is_pinned(const struct tab_tidy *tidy, const struct tab_tidy_plan *plan, size_t at)
+{
+    for (size_t i = 0; i < tidy->count; i++)
+        if (!plan->taken[i] &&
+            tab_file_pins(tidy->files[i].meta, tidy->files[at].meta, tidy->schema))
+            return true;
+    return false;
+}
+
 /* ---- files that expire whole ---- */
 
 static bool share_rows(const file_meta *a, const file_meta *b)
@@ -84,8 +94,18 @@ static struct tab_tidy_plan plan_expired(const struct tab_tidy *tidy)
     for (size_t i = 0; i < tidy->count; i++) {
         const file_meta *file = tidy->files[i].meta;
         if (seconds_since(tidy, file->written_us) >= TAB_TIDY_S &&
-            tab_file_expiry(file, tidy->schema, tidy->now_us).all_us < tidy->now_us)
+            tab_file_expiry(file, tidy->schema, tidy->now_us).all_us < tidy->rules_us)
             take(&plan, i, (double)file->length);
+    }
+    for (size_t before = 0; plan.count != before;) { /* A file that stays may pin further ones. */
+        before = plan.count;
+        for (size_t i = 0; i < tidy->count; i++) {
+            if (!plan.taken[i] || !is_pinned(tidy, &plan, i))
+                continue;
+            plan.taken[i] = false;
+            plan.count--;
+            plan.freed -= (double)tidy->files[i].meta->length;
+        }
     }
     return plan;
 }
@@ -174,10 +194,11 @@ static struct tab_tidy_plan plan_group(const struct tab_tidy *tidy, const bool *
 static struct tab_garbage garbage_of(const struct tab_tidy *tidy, const file_meta *file)
 {
     struct tab_expiry expiry = tab_file_expiry(file, tidy->schema, tidy->now_us);
-    bool left_to_expire = !tidy->pressed && expires_within(file, expiry, 2);
+    bool left_to_expire =
+        !tidy->pressed && expires_within(file, expiry, 2) && expiry.all_us >= tidy->rules_us;
     return tab_file_garbage(file, tidy->schema,
-                            left_to_expire ? MIN(file->written_us, tidy->now_us) : tidy->now_us,
-                            any_file(tidy, tab_file_may_hide, file));
+                            left_to_expire ? MIN(file->written_us, tidy->rules_us) : tidy->rules_us,
+                            !tidy->rules_us || any_file(tidy, tab_file_may_hide, file));
 }
 
 static void consider(const struct tab_tidy *tidy, size_t at, struct tab_tidy_plan *plan)
@@ -185,6 +206,8 @@ static void consider(const struct tab_tidy *tidy, size_t at, struct tab_tidy_pla
     const struct tab_tidy_file *file = &tidy->files[at];
     const file_meta *meta = file->meta;
     struct tab_garbage garbage = garbage_of(tidy, meta);
+    if (is_pinned(tidy, &NOTHING, at))
+        garbage = (struct tab_garbage){ .dropped = garbage.dropped };
     double length = (double)meta->length, own = (double)file->own_bytes;
     double dropped = garbage.dropped * own + (double)file->dropped_bytes;
     double freed = MIN(length, length - own + dropped + garbage.collected * own);
@@ -211,6 +234,35 @@ static void consider(const struct tab_tidy *tidy, size_t at, struct tab_tidy_pla
     }
 }
 
+/* ---- garbage that other files pin ---- */
+
+/* The merge frees all garbage of this file. That of the others may be pinned in turn, but the merge
+ * cannot repeat itself, because it leaves fewer files. */
+static struct tab_tidy_plan plan_pinned(const struct tab_tidy *tidy, size_t at)
+{
+    const file_meta *pinned = tidy->files[at].meta;
+    struct tab_garbage garbage = garbage_of(tidy, pinned);
+    struct tab_tidy_plan plan = { 0 };
+    double bytes = 0;
+    if ((!garbage.some && garbage.collected == 0) || !is_pinned(tidy, &NOTHING, at))
+        return NOTHING;
+    for (size_t i = 0; i < tidy->count; i++) {
+        const struct tab_tidy_file *file = &tidy->files[i];
+        if (i != at && !tab_file_pins(file->meta, pinned, tidy->schema))
+            continue;
+        take(&plan, i, garbage_of(tidy, file->meta).collected * (double)file->own_bytes);
+        bytes += (double)file->own_bytes;
+    }
+    int64_t due_s = TAB_UNTOUCHED_S;
+    if (is_enough(plan.freed, bytes))
+        due_s = TAB_TIDY_S;
+    else if (tidy->pressed && 100 * plan.freed >= TAB_DROPPED_PERCENT * bytes)
+        due_s = TAB_SETTLED_S;
+    else if (is_enough(garbage.family_max, 1))
+        due_s = TAB_DELETED_S;
+    return seconds_since(tidy, pinned->written_us) >= due_s ? plan : NOTHING;
+}
+
 struct tab_tidy_plan tab_tidy_plan(const struct tab_tidy *tidy)
 {
     bool closed[TAB_FILES_MAX];
@@ -227,5 +279,7 @@ struct tab_tidy_plan tab_tidy_plan(const struct tab_tidy *tidy)
         return plan;
     for (size_t i = 0; i < tidy->count; i++)
         consider(tidy, i, &plan);
+    for (size_t i = 0; i < tidy->count && !plan.count; i++)
+        plan = plan_pinned(tidy, i);
     return plan;
 }

@@ -27,6 +27,7 @@ struct tab_tidy_file {
 struct tab_tidy {
     const struct tab_schema *schema;
     int64_t now_us;
+    int64_t rules_us;      /* A rewrite applies the garbage rules as of then; 0: not at all. */
     bool pressed;          /* disks or a quota are full, so nothing waits a day or for expiry */
     uint64_t new_bytes;    /* so many beside a group's base are taken for new rows */
     uint64_t hidden_bytes; /* in deleted or superseded rows, if they were measured */
@@ -43,7 +44,7 @@ struct tab_tidy_plan {
 };
 
 /* The first rule that fits decides. Each takes at least one file that is TAB_TIDY_S old.
- * 1. The files in which everything has expired.
+ * 1. The files in which everything has expired, unless a file that stays pins them (garbage.h).
  * 2. The files with deletions and those that they may hide cells of, if the deletions free
  *    TAB_GARBAGE_PERCENT of them, or if a file or deletion is TAB_DELETED_S old.
  * 3. The files of a locality group but for its closed ones, if half of their bytes lie beside the
@@ -57,7 +58,10 @@ struct tab_tidy_plan {
  *    - at the age of TAB_DELETED_S, if it has dropped data, another tablet's rows, or a family of
  *      which TAB_GARBAGE_PERCENT are garbage;
  *    - at the age of TAB_UNTOUCHED_S, if it has any garbage, or no `contents`.
- *    Expired cells do not count in a file that expires within the second half of its life. */
+ *    Expired cells do not count in a file that expires within the second half of its life.
+ *    What the garbage rules drop does not count in a file that another one pins.
+ * 5. A pinned file with garbage, together with the files that pin it. The shares and ages are those
+ *    of rule 4, but the garbage is weighed against the bytes of all these files. */
 struct tab_tidy_plan tab_tidy_plan(const struct tab_tidy *tidy);
 
 /* A *closed* file holds a time window of a series: its cells expire within a sixth to a half of its

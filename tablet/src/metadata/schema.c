@@ -158,6 +158,8 @@ struct tab_schema *tab_schema_new(const Strata__Tablet__V1__TableMeta *meta)
         compile_gc(&schema->arena, def ? def->gc_rule : NULL, &family->gc);
         if (def && meta->families[i]->aggregate)
             family->aggregate = tab_aggregate_of(def->value_type);
+        schema->collects_aggregates |= family->aggregate && family->gc.kind != TAB_GC_KEEP;
+        schema->counts_versions |= tab_gc_counts_versions(&family->gc);
     }
     if (schema->family_count)
         qsort(schema->families, schema->family_count, sizeof(*schema->families), by_name);

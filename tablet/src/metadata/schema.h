@@ -23,6 +23,10 @@ struct tab_gc {
 bool tab_gc_drops(const struct tab_gc *gc, uint64_t index, int64_t timestamp_us, int64_t now_us);
 /* They drop such a cell when it is older than this. INT64_MAX: never. INT64_MIN: at any age. */
 int64_t tab_gc_lifetime_us(const struct tab_gc *gc, uint64_t index);
+static inline bool tab_gc_counts_versions(const struct tab_gc *gc)
+{
+    return tab_gc_lifetime_us(gc, 0) != tab_gc_lifetime_us(gc, UINT64_MAX);
+}
 
 enum tab_aggregate {
     TAB_AGGREGATE_NONE,
@@ -58,6 +62,8 @@ struct tab_schema {
     struct tab_family *families; /* sorted by name */
     size_t family_count;
     bool has_groups;                              /* some family has files of its own */
+    bool collects_aggregates;                     /* some aggregate family has a garbage rule */
+    bool counts_versions;                         /* some garbage rule does */
     bool versioned;                               /* see tablet/versions.h */
     const Strata__Tablet__V1__TableMeta *meta;    /* NULL for METADATA */
     const Strata__Tablet__V1__StreamMeta *stream; /* NULL: clients can read no changes */

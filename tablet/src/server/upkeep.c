@@ -291,8 +291,8 @@ static void flush_aged(struct tab_server *server)
     int64_t due_us = ch_expiry_us(server->env) - TAB_UNFLUSHED_S * 1000000LL;
     for (size_t i = 0; i < server->tablet_count; i++) {
         struct tab_tablet *tablet = server->tablets[i];
-        if (tablet->memtable_us <= due_us && tablet->written_seq > tablet->flushed_seq &&
-            tab_tablet_may_flush(tablet))
+        if (tab_memtable_begun_us(tablet->view->memtables[0]) <= due_us &&
+            tablet->written_seq > tablet->flushed_seq && tab_tablet_may_flush(tablet))
             tablet->want_flush = true;
     }
 }

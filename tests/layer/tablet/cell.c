@@ -19,7 +19,7 @@ bool cell_draws_thresholds;
 
 const char *ch_stamp(void)
 {
-    return CH_STAMP_MARK "6 test";
+    return CH_STAMP_MARK "8 test";
 }
 
 static int node_main(struct ch_env *env, void *arg)

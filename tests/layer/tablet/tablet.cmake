@@ -12,7 +12,7 @@ if(TARGET tablet_core AND TARGET chassis)
   target_link_libraries(tablet_story PUBLIC tablet_cell tablet_blk_double)
   set(doubles tablet_story tablet_ask tablet_cell tablet_blk_double)
 
-  foreach(test admin batch cell edges files large log metadata pages pressure probe put read retire space split stalls upkeep)
+  foreach(test admin batch cell edges files large log metadata pages pressure probe put read reappear retire space split stalls upkeep)
     strata_test(test_tablet_${test} SOURCES ${here}/test_tablet_${test}.c DEPS ${doubles} LABEL layer PRIVATE_OF tablet)
   endforeach()
   strata_test(test_tablet_checker SOURCES ${here}/test_tablet_checker.c DEPS tablet_checker ${doubles} LABEL layer)
@@ -24,7 +24,7 @@ if(TARGET tablet_core AND TARGET chassis)
   file(GLOB sources CONFIGURE_DEPENDS ${here}/copies/*.c) # backups of tables, and change streams
   strata_test(test_tablet_copies SOURCES ${sources} DEPS ${doubles} LABEL layer PRIVATE_OF tablet TIMEOUT 180)
   strata_test(test_tablet_model SOURCES ${here}/model/test_tablet_model.c ${here}/model/model.c ${here}/model/dice.c
-    ${here}/model/trouble.c ${here}/model/reads.c ${here}/model/queries.c ${here}/model/shortcuts.c
+    ${here}/model/trouble.c ${here}/model/reads.c ${here}/model/queries.c ${here}/model/shortcuts.c ${here}/model/uncover.c
     ${CMAKE_SOURCE_DIR}/tests/support/swarm.c DEPS ${doubles} LABEL sim TIMEOUT 300 PRIVATE_OF tablet
     SEEDED seeds FEW_SEEDS 20)
   strata_test(test_tablet_seeks SOURCES ${here}/model/test_tablet_seeks.c ${here}/model/model.c ${here}/model/dice.c

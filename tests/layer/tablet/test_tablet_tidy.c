@@ -280,6 +280,25 @@ AT_ONE_SIZE(surplus_versions_go_together_with_a_newer_deletion)
     EXPECT(.stored = 25, .rewritten = 25);
 }
 
+/* The base may have older values of the same cells, so no rewrite without it frees them. */
+AT_TWO_SIZES(pinned_garbage_waits_until_it_is_worth_a_merge_with_the_base)
+{
+    begin(AGE(3600));
+    put(0, n, "p", 0, VALUE);
+    put(0, 1, "f", -1000, 8);
+    put(0, 1, "f", 1000 * DAY, 8);
+    flush();
+    put(0, n, "f", 0, VALUE / 10);
+    flush();
+    idle(5, HOUR);
+    EXPECT(.stored = 110);
+    later(DAY);
+    EXPECT(.stored = 100, .rewritten = 100);
+    put(0, n, "f", -HOUR - 10, VALUE / 10);
+    flush();
+    EXPECT(.stored = 100);
+}
+
 /* Each of n / 40 devices writes 40 cells in a cell's lifetime, into so many rows in turn. */
 static CH_WAITS void write_series(int rows, int stored_max)
 {

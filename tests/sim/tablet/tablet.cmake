@@ -22,7 +22,7 @@ if(TARGET tablet_core AND TARGET blockstore_core AND TARGET chassis)
   list(APPEND real SOURCES ${CMAKE_CURRENT_LIST_DIR}/cell_store_real.c)
   strata_test(sim_tablet_model SEEDED * FEW_SEEDS 3 ${real} ${CMAKE_SOURCE_DIR}/tests/support/swarm.c
     ${layer}/model/test_tablet_model.c ${layer}/model/model.c ${layer}/model/dice.c ${layer}/model/trouble.c
-    ${layer}/model/reads.c ${layer}/model/queries.c ${layer}/model/shortcuts.c)
+    ${layer}/model/reads.c ${layer}/model/queries.c ${layer}/model/shortcuts.c ${layer}/model/uncover.c)
   strata_test(sim_materialized_model SEEDED * FEW_SEEDS 1 ${real} ${layer}/materialized/test_model.c
     ${layer}/materialized/views.c ${layer}/copies/copies.c ${layer}/placing/story.c)
   foreach(test sim_tablet_model sim_materialized_model)

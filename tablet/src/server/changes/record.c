@@ -18,8 +18,7 @@ bool tab_change_uncovers(const struct tab_schema *schema, struct base_bytes chan
             base_get_le64(value.data) == 0)
             continue;
         const struct tab_family *family = tab_schema_family(schema, key.family);
-        if (family &&
-            tab_gc_lifetime_us(&family->gc, 0) != tab_gc_lifetime_us(&family->gc, UINT64_MAX))
+        if (family && tab_gc_counts_versions(&family->gc))
             return true;
     }
     return false;

@@ -191,9 +191,14 @@ static bool has_new_rule(const struct tab_schema *old, const struct tab_schema *
 void tab_tablet_set_schema(struct tab_tablet *tablet, struct tab_schema *schema)
 {
     struct tab_schema *old = tablet->schema;
-    /* No record shows the surplus versions that lie in memory or in several files. */
-    if (old && tablet->store->space.full && has_new_rule(old, schema))
-        tablet->want_flush = tablet->want_major = true;
+    if (old && has_new_rule(old, schema)) {
+        tablet->rule_changes++;
+        /* No rewrite applies the new rule before these writes are flushed (collect.h). */
+        tablet->last_seq.before_rules = tablet->written_seq;
+        tablet->want_flush |= tablet->written_seq > tablet->flushed_seq;
+        /* No record shows the surplus versions that lie in several files. */
+        tablet->want_major |= tablet->store->space.full != NULL;
+    }
     if (schema != old) /* A looser garbage rule brings cells back. */
         tab__forget_empty_ranges(tablet);
     tablet->schema = tab_schema_ref(schema);

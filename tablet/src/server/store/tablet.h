@@ -195,7 +195,13 @@ struct tab_tablet {
     uint64_t settled_files; /* its work names no new file up to this number */
     uint64_t written_seq;   /* of its last record that was not a mark (changes/record.h) */
     uint64_t settling_seq;  /* its written_seq when upkeep last looked whether it is idle */
-    int64_t memtable_us;    /* Its newest memtable got its first record at this time. */
+    /* Its last writes of these kinds had these numbers (collect.h). */
+    struct {
+        uint64_t before_rules; /* It was made under other garbage rules, or under unknown ones. */
+        uint64_t uncovering;   /* It deleted versions, and may have left older ones. */
+        uint64_t adding;       /* It may have added to an aggregate that has a garbage rule. */
+    } last_seq;
+    uint64_t rule_changes;   /* So often its garbage rules have changed on this server. */
 };
 
 struct tab_tablet *tab_tablet_ref(struct tab_tablet *tablet);
@@ -383,7 +389,8 @@ struct base_status tab__save(struct tab_tablet *tablet, const Strata__Tablet__V1
 /* Gives the files that a loading tablet has borrowed from a backup names of its own. */
 struct base_status tab__adopt_files(struct tab_tablet *tablet,
                                     ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* A job with the tablet's rows, rules and deleted ranges. It lacks its files and its path. */
+/* A job with the tablet's rows, rules and deleted ranges. It lacks its files and its path, and
+ * what tab_collect_limit adds. */
 Strata__Tablet__V1__Rewrite *tab__rewrite_job(const struct tab_tablet *tablet,
                                               struct base_arena *arena);
 /* The new files of a flush or compaction, and what they replace. */

@@ -9,6 +9,7 @@
 #include "chassis/clock.h"
 #include "chassis/log.h"
 #include "chassis/sim.h"
+#include "collect.h"
 #include "engine/compaction.h"
 #include "horizons.h"
 #include "pace.h"
@@ -16,7 +17,8 @@
 #include "tablet.h"
 
 static const ch_time SILENCE_MAX = 15 * CH_S, COMPACTORS_REST = 30 * CH_S,
-                     COMMIT_PATIENCE = 60 * CH_S, LAST_FLUSH_MAX = 5 * CH_S;
+                     COMMIT_PATIENCE = 60 * CH_S, LAST_FLUSH_MAX = 5 * CH_S,
+                     FLUSH_TIMEOUT = 60 * CH_S;
 
 enum {
     INGEST_BYTES_A_ROW = 256 << 10, /* it takes a row a second for each such part of a memtable */
@@ -338,17 +340,22 @@ static CH_WAITS struct base_status merge_files(struct tab_tablet *tablet,
 {
     struct tab_store *store = tablet->store;
     struct attempt attempt = { tablet, arena, tab__rewrite_job(tablet, arena) };
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, rule_changes = tablet->rule_changes;
     attempt.job->files = BASE_NEW_ARRAY(arena, Strata__Tablet__V1__SstableMeta *, chosen.count);
     for (size_t i = 0; i < chosen.count; i++) {
         attempt.job->files[attempt.job->n_files++] = files[i]->meta;
         bytes += tab__own_bytes(tablet, files[i]);
     }
     note_other_files(tablet->view, attempt.job);
+    tab_collect_limit(tablet, 0, attempt.job, arena);
     tab_job_add_versions(tablet, attempt.job, arena);
     BASE_TRY(rewrite(&attempt, bytes));
     if (!attempt.done)
         return BASE_STATUS_OK;
+    if (tablet->rule_changes != rule_changes) { /* What it has dropped may have reappeared. */
+        tab_rewrite_undo(&store->shelf, attempt.job);
+        return BASE_STATUS_OK;
+    }
     struct tab_file_change change = { attempt.job, attempt.done, files, chosen.count };
     BASE_TRY(tab__commit_files(tablet, &change, ch_in(store->env, COMMIT_PATIENCE)));
     ch_count(store->compactions.done[attempt.remote], 1);
@@ -365,6 +372,9 @@ static CH_WAITS struct base_status merge_files(struct tab_tablet *tablet,
 struct base_status tab_tablet_compact(struct tab_tablet *tablet)
 {
     size_t picked[TAB_FILES_MAX];
+    /* A failed flush does not stop the merge, which may be what makes room for it. */
+    if (tab_collect_wants_flush(tablet))
+        base_status_drop(tab_tablet_flush(tablet, true, ch_in(tablet->store->env, FLUSH_TIMEOUT)));
     /* Too many files or ranges make writers wait. But full disks may have no room for that
      * merge. */
     bool crowded =

@@ -13,6 +13,7 @@
 #include "chassis/fault.h"
 #include "chassis/sim.h"
 #include "chassis/version.h"
+#include "collect.h"
 #include "horizons.h"
 #include "log/record_file.h"
 #include "pace.h"
@@ -267,6 +268,7 @@ static CH_WAITS struct base_status flush_oldest(struct tab_tablet *tablet, size_
     uint64_t bytes = 0;
     tab__file_path(store, path, sizeof(path));
     job->path = ch_data_str(path);
+    tab_collect_limit(tablet, memtables, job, &arena);
     tab_job_add_versions(tablet, job, &arena);
     for (size_t i = 0; i < memtables; i++) {
         struct tab_memtable *memtable =

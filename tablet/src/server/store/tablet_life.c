@@ -105,6 +105,7 @@ static CH_WAITS struct base_status replay(struct tab_tablet *tablet, ch_time dea
     /* Nothing was replayed: a note makes the flush run that gives up the redo files. */
     if (tab_memtable_empty(tablet->view->memtables[0]))
         tab_memtable_note(tablet->view->memtables[0], tablet->flushed_seq, NO_SEGMENT);
+    tablet->last_seq.before_rules = tablet->written_seq;
     tab_tablet_freeze(tablet);
     tab_room_set_memory(&tablet->share, tab_tablet_memory_bytes(tablet));
     return tab_room_is_short(tablet->share.room) ? tab_tablet_flush(tablet, true, deadline)

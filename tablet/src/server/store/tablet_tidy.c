@@ -7,6 +7,7 @@
 
 #include "chassis/clock.h"
 #include "chassis/sim.h"
+#include "collect.h"
 #include "horizons.h"
 #include "server/api/billing.h"
 #include "tablet.h"
@@ -25,6 +26,7 @@ void tab__tidy_describe(const struct tab_tablet *tablet, struct tab_tidy *tidy)
     bool surveyed = survey->generation == view->generation;
     tidy->schema = tablet->schema;
     tidy->now_us = ch_expiry_us(tablet->store->env);
+    tidy->rules_us = tab_collect_time_us(tablet, 0, tidy->now_us);
     tidy->pressed = tablet->store->space.full || tab_is_over_quota(tablet);
     tidy->new_bytes =
         tab__is_ingesting(tablet) ? INGEST_MEMTABLES * tablet->store->memtable_bytes : 0;

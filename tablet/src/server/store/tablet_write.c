@@ -10,6 +10,7 @@
 #include "server/changes/record.h"
 #include "chassis/clock.h"
 #include "chassis/trace.h"
+#include "collect.h"
 #include "log/log_format.h"
 #include "tablet.h"
 #include "chassis/usage.h"
@@ -104,7 +105,7 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
     struct tab_memtable *memtable = tablet->view->memtables[0];
     uint64_t last = seq, entries = tab_memtable_entries(memtable);
     if (tab_memtable_empty(memtable))
-        tablet->memtable_us = ch_expiry_us(tablet->store->env);
+        tab_memtable_set_begun_us(memtable, ch_expiry_us(tablet->store->env));
     if (kind == TAB_RECORD_RANGE) {
         add_range(tablet, seq, body);
         memtable = tablet->view->memtables[0];
@@ -123,6 +124,8 @@ void tab__replay(struct tab_tablet *tablet, uint64_t seq, uint8_t kind, struct b
     tab_memtable_note(memtable, last, segment);
     if (kind == TAB_RECORD_RANGE || tab_memtable_entries(memtable) > entries)
         tablet->written_seq = last;
+    if (kind == TAB_RECORD_ENTRIES && tablet->written_seq == last)
+        tab_collect_note_write(tablet, body);
     if (last > tablet->applied_seq)
         tablet->applied_seq = last;
     if (tablet->next_seq <= last)

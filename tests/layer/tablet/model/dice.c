@@ -1,5 +1,6 @@
 /* dice.c: see world.h. Garbage never stops being garbage here, because a compaction may or may not
- * have dropped it. So where versions count, a deletion takes all older cells too.
+ * have dropped it. So where versions count, a deletion takes all older cells too. uncover.c does
+ * the rest.
  * Timestamps are at half past, and cells expire at a quarter to. So clocks need not agree. */
 #include "world.h"
 
@@ -107,6 +108,7 @@ static bool is_refused(const char *mutations)
 {
     struct model_row unused;
     unused.count = 0;
+    unused.hidden = NULL;
     const void *request =
         ask_parse("MutateRow", TEXT("{%s}", entry_of(0, mutations)), &world.model.arena);
     return model_write(&world.model, request, world.begun_us, &unused, NULL) != BASE_OK;

@@ -59,7 +59,47 @@ static void remove_at(struct model_row *row, size_t at)
     memmove(&row->cells[at], &row->cells[at + 1], (--row->count - at) * sizeof(row->cells[0]));
 }
 
-size_t model_collect(const struct model *model, struct model_row *row, int64_t now_us)
+bool model_same_column(const struct tab_cell *a, const struct tab_cell *b)
+{
+    return by_column(a, b) == 0;
+}
+
+void model_hide(struct model *model, struct model_row *row, struct model_cell cell)
+{
+    struct model_hidden *hidden = BASE_NEW(&model->arena, struct model_hidden);
+    *hidden = (struct model_hidden){ .cell = cell, .next = row->hidden };
+    row->hidden = hidden;
+}
+
+/* Takes the hidden cells that pass the test out of the row, and returns them. */
+static const struct model_hidden *take_hidden(struct model *model, struct model_row *row,
+                                              bool (*test)(const struct tab_cell *, const void *),
+                                              const void *argument)
+{
+    const struct model_hidden *all = row->hidden, *taken = NULL, *rest = all;
+    for (const struct model_hidden *at = all; at; at = at->next)
+        if (test(&at->cell.is, argument))
+            rest = at->next;
+    row->hidden = rest; /* That part of the list needs no copy. */
+    for (const struct model_hidden *at = all; at != rest; at = at->next) {
+        const struct model_hidden **list = test(&at->cell.is, argument) ? &taken : &row->hidden;
+        struct model_hidden copy = { .cell = at->cell, .next = *list };
+        *list = base_arena_memdup(&model->arena, &copy, sizeof(copy));
+    }
+    return taken;
+}
+
+static bool is_at(const struct tab_cell *cell, const void *place)
+{
+    return by_place(cell, place) == 0;
+}
+
+static bool is_absent(const struct tab_cell *cell, const void *model)
+{
+    return family_of(model, cell)->kind == ABSENT;
+}
+
+size_t model_collect(struct model *model, struct model_row *row, int64_t now_us)
 {
     size_t before = row->count;
     for (size_t i = row->count; i-- > 0;) {
@@ -68,9 +108,12 @@ size_t model_collect(const struct model *model, struct model_row *row, int64_t n
         size_t versions = (size_t)family->versions;
         bool many = versions && i >= versions && by_column(&row->cells[i - versions].is, cell) == 0;
         bool old = family->age_us && now_us - cell->timestamp_us > family->age_us;
-        if (family->kind == ABSENT || (family->both ? many && old : many || old))
+        if (family->kind == ABSENT || (family->both ? many && old : many || old)) {
+            model_hide(model, row, row->cells[i]);
             remove_at(row, i);
+        }
     }
+    take_hidden(model, row, is_absent, model);
     return before - row->count;
 }
 
@@ -332,6 +375,18 @@ static void accumulate(struct model *model, struct model_cell *cell, int64_t inp
     tab_sketch_free(&sketch);
 }
 
+static void add_to_cell(struct model *model, struct model_row *row, struct tab_cell place,
+                        int64_t input)
+{
+    accumulate(model, cell_at(row, place), input);
+    for (const struct model_hidden *at = take_hidden(model, row, is_at, &place); at;
+         at = at->next) {
+        struct model_cell cell = at->cell;
+        accumulate(model, &cell, input);
+        model_hide(model, row, cell);
+    }
+}
+
 static struct tab_cell place(ProtobufCBinaryData family, ProtobufCBinaryData qualifier,
                              int64_t time_us)
 {
@@ -380,6 +435,16 @@ static bool is_allowed(struct write write, mutation **changes, size_t count)
     return allowed;
 }
 
+static bool is_deleted(const struct tab_cell *cell, const void *deletion)
+{
+    const mutation *change = deletion;
+    struct tab_cell where = place_of(change);
+    if (change->mutation_case != MUTATION(DELETE_FROM_COLUMN))
+        return base_bytes_starts_with(cell->family, where.family);
+    return by_column(cell, &where) == 0 &&
+           in_times(change->delete_from_column->time_range, cell->timestamp_us);
+}
+
 static enum base_code mutate_one(struct write write, const mutation *change, struct model_row *row)
 {
     struct tab_cell cell = place_of(change);
@@ -395,25 +460,21 @@ static enum base_code mutate_one(struct write write, const mutation *change, str
     switch (change->mutation_case) {
     case MUTATION(SET_CELL):
         cell_at(row, cell)->is.value = ch_bytes_of(change->set_cell->value);
+        take_hidden(write.model, row, is_at, &cell);
         break;
     case MUTATION(ADD_TO_CELL):
-        accumulate(write.model, cell_at(row, cell), change->add_to_cell->input->int_value);
+        add_to_cell(write.model, row, cell, change->add_to_cell->input->int_value);
         break;
     case MUTATION(MERGE_TO_CELL):
         if (change->merge_to_cell->input)
-            accumulate(write.model, cell_at(row, cell),
-                       (int64_t)base_get_be64(change->merge_to_cell->input->raw_value.data));
-        break;
-    case MUTATION(DELETE_FROM_COLUMN):
-        for (size_t i = row->count; i-- > 0;)
-            if (by_column(&row->cells[i].is, &cell) == 0 &&
-                in_times(change->delete_from_column->time_range, row->cells[i].is.timestamp_us))
-                remove_at(row, i);
+            add_to_cell(write.model, row, cell,
+                        (int64_t)base_get_be64(change->merge_to_cell->input->raw_value.data));
         break;
     default:
         for (size_t i = row->count; i-- > 0;)
-            if (base_bytes_starts_with(row->cells[i].is.family, cell.family))
+            if (is_deleted(&row->cells[i].is, change))
                 remove_at(row, i);
+        take_hidden(write.model, row, is_deleted, change);
     }
     return BASE_OK;
 }

@@ -1,6 +1,6 @@
 /* model.h: a naive model of one table. A row is a sorted array of its cells. A write changes the
- * array at once, and garbage goes at once. A filter makes a list from a list. Of the layer's code
- * it uses only the encoding of sketches, which has a test of its own. */
+ * array at once, and garbage moves to a list of hidden cells at once. A filter makes a list from a
+ * list. Of the layer's code it uses only the encoding of sketches, which has a test of its own. */
 #ifndef TESTS_TABLET_DATA_MODEL_H
 #define TESTS_TABLET_DATA_MODEL_H
 
@@ -33,9 +33,19 @@ struct model_cell {
     uint32_t members, adds; /* of DISTINCT: a bit for each number, and how many were added */
 };
 
+/* A cell that a garbage rule hides, with a value that it may have if it reappears. A plain cell has
+ * only its last value. An aggregate may have been collected before any addition that found it
+ * hidden, so each such addition begins one more value. Copies of a row share the list, so a node
+ * never changes. */
+struct model_hidden {
+    struct model_cell cell;
+    const struct model_hidden *next;
+};
+
 struct model_row {
     struct model_cell cells[CELLS_MAX];
     size_t count;
+    const struct model_hidden *hidden;
 };
 
 /* Cells point into requests, so those must be in `arena` too. */
@@ -48,8 +58,11 @@ struct model {
     struct model_row rows[ROWS];
 };
 
-/* Drops garbage, and cells of absent families. Returns how many. */
-size_t model_collect(const struct model *model, struct model_row *row, int64_t now_us);
+/* Hides garbage, and drops the cells of absent families. Returns how many cells have left. */
+size_t model_collect(struct model *model, struct model_row *row, int64_t now_us);
+/* Lets the cell reappear in the row with this value. */
+void model_hide(struct model *model, struct model_row *row, struct model_cell cell);
+bool model_same_column(const struct tab_cell *a, const struct tab_cell *b);
 /* Applies a MutateRowRequest, CheckAndMutateRowRequest or ReadModifyWriteRowRequest to `row`,
  * which is useless after a failure. */
 enum base_code model_write(struct model *model, const void *request, int64_t now_us,

@@ -92,6 +92,8 @@ static const char *const shortcuts[] = {
     "tablet file appends overlapped",
     "strata_tablet_log_segments_total",  /* the next segment is created ahead of time */
     "strata_tablet_files_expired_total", /* a file is deleted unread */
+    "cell reappeared", /* a rewrite keeps the garbage that a file outside it pins */
+    "aggregate reappeared",
     "compaction by a compactor",
     "compaction by a server",
     "SplitTablet", /* both halves share the files */

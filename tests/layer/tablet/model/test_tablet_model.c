@@ -2,8 +2,9 @@
  * split, merged, moved and compacted.
  *
  * A seed has rounds. In each, clients work side by side on rows of their own. Then the schema, the
- * view or the clock changes, and the table is scanned and queried. A write without an answer must
- * have happened wholly or not at all. One with a token is repeated, and must count once.
+ * view or the clock changes, the table is scanned and queried, and garbage may be uncovered. A
+ * write without an answer must have happened wholly or not at all. One with a token is repeated,
+ * and must count once.
  *
  * sim_tablet_model is the same test on real, simulated blockstore daemons (ON_BLOCKSTORE). Its
  * table is larger, and its seed draws the thresholds, so that it takes the paths of shortcuts.c.
@@ -54,7 +55,7 @@ void must(bool good, const char *request, const char *wanted, const char *got)
     _exit(1);
 }
 
-static int64_t now_us(void)
+int64_t now_us(void)
 {
     return ch_wall_us(world.env) + world.jumped_us;
 }
@@ -143,6 +144,10 @@ static CH_WAITS void find_out(struct write *write, bool unknown)
     const char *got = ask_show(
         insist("ReadRows", TEXT("{" BY_TABLE ",'rows':{'rowKeys':[<%s>]}}", key)), &model->arena);
     if (unknown && strcmp(got, model_show(model, key, row)) == 0) {
+        struct model_row after = *row; /* It may have been applied to hidden cells alone. */
+        model_write(model, write->request, write->begun_us, &after, &(bool){ false });
+        for (const struct model_hidden *at = after.hidden; at; at = at->next)
+            model_hide(model, row, at->cell);
         reached("write without an answer, not applied");
         return;
     }
@@ -335,9 +340,8 @@ static void client(void *first_row)
 
 /* ---- between the rounds ---- */
 
-/* `if_done` is the answer to a second attempt, if the first came through. Then the servers must
- * learn of the change all the same. */
-static CH_WAITS void administer(const char *method, const char *json, enum base_code if_done)
+/* The servers must learn of a change also if its first attempt came through without an answer. */
+void administer(const char *method, const char *json, enum base_code if_done)
 {
     struct answer answer = call(method, json);
     bool again = is_unknown(answer.code);
@@ -408,7 +412,7 @@ static CH_WAITS void drop_rows(void)
                BASE_OK);
     for (int row = 0; row < ROWS; row++)
         if (strncmp(model_keys[row], prefix, strlen(prefix)) == 0)
-            model->rows[row].count = 0;
+            model->rows[row] = (struct model_row){ 0 };
 }
 
 static CH_WAITS void pass_an_hour(void)
@@ -502,6 +506,8 @@ static void play(void *arg)
         ch_gather_wait(&clients);
         change_something();
         check_table();
+        if (roll(2))
+            uncover();
     }
     trouble_end();
     check_read("{" BY_TABLE "}");
@@ -551,6 +557,8 @@ Test(tablet_model, seeds)
                                           "family dropped",
                                           "garbage rule changed",
                                           "cells expired",
+                                          "cell reappeared",
+                                          "aggregate reappeared",
                                           "file expired whole",
                                           "read by a view",
                                           "write by a view",

@@ -56,6 +56,15 @@ static inline void rest(ch_time ns) CH_WAITS
 void must(bool good, const char *request, const char *wanted, const char *got);
 /* Asks until the outcome is known. */
 struct answer insist_in(struct base_arena *arena, const char *method, const char *json) CH_WAITS;
+/* Makes a change that may be repeated. `if_done` is the answer to a second attempt, if the first
+ * came through. */
+void administer(const char *method, const char *json, enum base_code if_done) CH_WAITS;
+int64_t now_us(void);
+
+/* ---- uncover.c ---- */
+/* Deletes newer versions or loosens a rule, and checks the cells that reappear. Nobody may write
+ * meanwhile. */
+void uncover(void) CH_WAITS;
 
 /* ---- reads.c ---- */
 /* Rows that are written during the read are not compared. A read with a limit must have none. */
