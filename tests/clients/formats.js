@@ -85,11 +85,19 @@ async function makeCopies() {
   await operate('createBackup', { parent: cluster, backupId: 'kept', backup: { sourceTable: copies, expireTime: { seconds: nowS() + 89 * DAY_S } } });
   await restore('restored');
 }
-async function compareCopies(then, written) {
-  const days = (nowS() - written) / DAY_S, changed = [];
-  await addCopy('later');
-  const request = { tableName: copies, partition: { rowRange: {} }, startTime: { seconds: (days < 6 ? written : nowS()) - 3600 }, endTime: { seconds: nowS() + 1 } };
+async function changedSince(startTime) {
+  const request = { tableName: copies, partition: { rowRange: {} }, startTime, endTime: { seconds: nowS() + 1 } }, changed = [];
   for await (const { dataChange } of table.bigtable.api.BigtableClient.readChangeStream(request)) if (dataChange) changed.push(`${dataChange.rowKey}`);
+  return changed;
+}
+async function compareCopies(then, written) {
+  const days = (nowS() - written) / DAY_S;
+  await addCopy('later');
+  // Up to 1.5.0, a stream does not record that its table had no earlier write. So it refuses an early start, and names its beginning.
+  const changed = await changedSince({ seconds: (days < 6 ? written : nowS()) - 3600 }).catch(error => {
+    const [, time, fraction = ''] = /began, at "([^."]+)(?:\.(\d+))?Z"/.exec(error.message) ?? assert.fail(error);
+    return changedSince({ seconds: Date.parse(`${time}Z`) / 1000, nanos: Number(fraction.padEnd(9, '0')) });
+  });
   assert.deepStrictEqual(changed, days < 6 ? ['in files', 'in the log', 'later'] : ['later']);
   if (days > 88) return;
   await restore('again');

@@ -264,6 +264,25 @@ static CH_WAITS struct base_status on_drop_range(void *self, struct ch_call *cal
     return status;
 }
 
+/* A write that entered the log before its table had a change stream is not recorded. If it were
+ * applied after the stream's beginning, both a scan and the stream could miss it. */
+static CH_WAITS struct base_status await_unrecorded(struct tab_server *server, uint64_t table,
+                                                    ch_time deadline)
+{
+    for (size_t i = 0; i < server->tablet_count;) {
+        struct tab_tablet *tablet = server->tablets[i++];
+        if (tablet->table != table || !tablet->schema->stream ||
+            tablet->applied_seq >= tablet->unrecorded_seq)
+            continue;
+        tab_tablet_ref(tablet);
+        enum ch_outcome outcome = ch_cond_wait(&tablet->changed, deadline);
+        tab_tablet_unref(tablet);
+        BASE_TRY(ch_outcome_status(outcome, "waiting for the commit log"));
+        i = 0; /* The list may have changed. */
+    }
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status on_set_schema(void *self, struct ch_call *call,
                                                  const void *message, void **reply)
 {
@@ -277,7 +296,7 @@ static CH_WAITS struct base_status on_set_schema(void *self, struct ch_call *cal
     if (!request->table->deleted)
         base_status_drop(tab_space_check(&server->store.space));
     tab_server_set_schema(server, request->table);
-    return BASE_STATUS_OK;
+    return await_unrecorded(server, request->table->id, tab_call_deadline(server, call));
 }
 
 static CH_WAITS struct base_status on_locate(void *self, struct ch_call *call, const void *message,

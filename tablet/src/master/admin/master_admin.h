@@ -112,6 +112,10 @@ struct base_status tab_check_not_key_field(const Strata__Tablet__V1__TableMeta *
 struct base_status tab_set_stream(struct tab_admin *admin, Strata__Tablet__V1__TableMeta *table,
                                   Google__Bigtable__Admin__V2__ChangeStreamConfig *config)
     BASE_MUST_CHECK;
+/* For the stream of a table that has never had a write: lets readers start before the stream began,
+ * but not before an earlier table of that name was deleted. */
+struct base_status tab_backdate_stream(
+    struct tab_admin *admin, Strata__Tablet__V1__TableMeta *table) CH_WAITS BASE_MUST_CHECK;
 /* Lets clients read a new stream. All servers must know of it by now. */
 struct base_status tab_start_stream(struct tab_admin *admin,
                                     Strata__Tablet__V1__TableMeta **table) CH_WAITS BASE_MUST_CHECK;

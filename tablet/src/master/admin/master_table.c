@@ -102,6 +102,8 @@ static CH_WAITS struct base_status create(
         table.presplit_us = ch_wall_us(master->env);
     if (request->table)
         BASE_TRY(tab_set_stream(admin, &table, request->table->change_stream_config));
+    if (table.stream)
+        BASE_TRY(tab_backdate_stream(admin, &table));
     BASE_TRY(tab_quota_splits(master, table.n_splits, admin->deadline, admin->arena));
     BASE_TRY(tab_set_cluster(admin, &table));
     BASE_TRY(tab_master_put_table(master, &table, mark, admin->deadline));

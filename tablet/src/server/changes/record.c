@@ -37,7 +37,8 @@ void tab_changes_stamp(struct tab_tablet *tablet, struct tab_edit *edit)
 {
     const Strata__Tablet__V1__StreamMeta *stream = tablet->schema->stream;
     struct base_buf scratch = { 0 };
-    int64_t now_us = MAX(ch_wall_us(tablet->store->env), stream ? stream->kept_from_us : 0);
+    int64_t least_us = stream ? MAX(stream->since_us, stream->kept_from_us) : 0;
+    int64_t now_us = MAX(ch_wall_us(tablet->store->env), least_us);
     size_t at = 0, end = edit->bytes.len;
     do {
         struct base_bytes rest =

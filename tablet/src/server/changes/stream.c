@@ -404,6 +404,25 @@ static CH_WAITS struct base_status read_once(struct tab_change_reader *reader, c
     return status;
 }
 
+/* A token needs no such check, because it names its stream. */
+static struct base_status begin_at_time(struct tab_change_reader *reader, int64_t start_us)
+{
+    const Strata__Tablet__V1__StreamMeta *stream = reader->schema->stream;
+    if (MAX(start_us, 0) >= MIN(stream->since_us, stream->kept_from_us)) {
+        begin_at(&reader->position, MAX(start_us, stream->since_us));
+        return BASE_STATUS_OK;
+    }
+    struct base_buf since = { 0 };
+    BASE_TRY(
+        ch_proto_to_json(&tab_timestamp(stream->since_us, &reader->message)->base, false, &since));
+    struct base_status status =
+        INVALID("The start_time is before the change stream of %s began, at %.*s, so the stream "
+                "may lack writes. Read the table again, and the stream from that time on",
+                reader->schema->name, BASE_FMT(base_buf_bytes(&since)));
+    base_buf_free(&since);
+    return status;
+}
+
 static struct base_status prepare(struct tab_change_reader *reader)
 {
     const request_t *request = reader->request;
@@ -419,8 +438,7 @@ static struct base_status prepare(struct tab_change_reader *reader)
     if (request->start_from_case == REQUEST(START_FROM_CONTINUATION_TOKENS))
         return tab_position_resume(&reader->position, request->continuation_tokens, hold(reader));
     if (request->start_from_case == REQUEST(START_FROM_START_TIME))
-        begin_at(&reader->position,
-                 MAX(TAB_US_OF(request->start_time), reader->schema->stream->since_us));
+        return begin_at_time(reader, TAB_US_OF(request->start_time));
     return BASE_STATUS_OK;
 }
 

@@ -202,6 +202,7 @@ struct tab_tablet {
         uint64_t adding;       /* It may have added to an aggregate that has a garbage rule. */
     } last_seq;
     uint64_t rule_changes;   /* So often its garbage rules have changed on this server. */
+    uint64_t unrecorded_seq; /* of its last write that entered the log without a change stream */
 };
 
 struct tab_tablet *tab_tablet_ref(struct tab_tablet *tablet);

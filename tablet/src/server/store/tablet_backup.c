@@ -12,13 +12,14 @@ static CH_WAITS struct base_status flush_last_writes(struct tab_tablet *tablet, 
     return tab_tablet_flush(tablet, true, deadline);
 }
 
-static CH_WAITS struct base_status checkpoint(struct tab_tablet *tablet, bool closed,
+static CH_WAITS struct base_status checkpoint(struct tab_tablet *tablet,
+                                              const Strata__Tablet__V1__CheckpointRequest *request,
                                               ch_time deadline, struct base_arena *arena,
                                               void **reply)
 {
-    if (tablet)
+    if (tablet && !request->unflushed)
         BASE_TRY(tab_tablet_flush(tablet, true, deadline));
-    if (tablet && closed) /* after a flush, because those writes may wait for memory */
+    if (tablet && request->closed) /* after a flush, because those writes may wait for memory */
         BASE_TRY(flush_last_writes(tablet, deadline));
     if (!tablet || !tab_store_alive(tablet->store, deadline) || tablet->state != TAB_SERVING)
         return base_status_make(BASE_OUT_OF_RANGE, "the row is not served here");
@@ -39,8 +40,8 @@ CH_WAITS struct base_status tab_on_checkpoint(void *self, struct ch_call *call, 
     const Strata__Tablet__V1__CheckpointRequest *request = message;
     BASE_TRY(ch_fault(server->env, "tablet_checkpoint"));
     struct tab_tablet *tablet = tab_server_find(server, request->table, ch_bytes_of(request->row));
-    struct base_status status = checkpoint(tablet, request->closed, tab_call_deadline(server, call),
-                                           ch_call_arena(call), reply);
+    struct base_status status =
+        checkpoint(tablet, request, tab_call_deadline(server, call), ch_call_arena(call), reply);
     tab_tablet_unref(tablet);
     return status;
 }

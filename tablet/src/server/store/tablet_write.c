@@ -172,6 +172,8 @@ static void on_applied(struct tab_op *op, uint64_t segment, const struct base_st
     struct base_bytes spans = op->spans;
     if (!base_failed(*status)) {
         tab__replay(tablet, op->record.seq, op->record.kind, op->record.body, segment);
+        if (op->record.seq == tablet->unrecorded_seq && tablet->schema->stream)
+            ch_cond_broadcast(&tablet->changed);
         tablet->writes += write->rows;
         tablet->ingest.rows += write->rows;
         tablet->written_bytes += op->record.body.len;
@@ -317,6 +319,8 @@ static CH_WAITS struct base_status queue_record(struct tab_write *write, struct 
     record->body = base_buf_bytes(&edit->bytes);
     BASE_TRY(tab_log_queue(tablet->store->log, &write->op));
     tablet->next_seq += edit->count;
+    if (!tablet->schema->stream)
+        tablet->unrecorded_seq = record->seq;
     write->wait = wait;
     wait->refs++;
     wait->pending++;

@@ -3,6 +3,8 @@
 #include "copies.h"
 #include "sstable/change.h"
 
+enum { SKEW_US = 200000, REFUSED = -BASE_INVALID_ARGUMENT };
+
 /* How many changes there are from a time until now; below 0: the call's error code. */
 static CH_WAITS int changes_since(int64_t start_us)
 {
@@ -133,10 +135,12 @@ static CH_WAITS void tail_story(void)
     write_rows(0, 10);
     cr_assert_eq(changes_since(0), -BASE_FAILED_PRECONDITION);
     keep_changes(1);
+    int64_t begun_us = ch_wall_us(env) + SKEW_US;
+    pass_time(CH_S);
     write_rows(0, 500);
     pass_time(300 * CH_S);
     cr_assert_eq(changes_in_files(), 500);
-    cr_assert_eq(changes_since(0), 500);
+    cr_assert_eq(changes_since(begun_us), 500);
     int64_t tail_us = ch_wall_us(env);
     pass_time(CH_S); /* clocks differ */
     write_rows(7, 10);
@@ -154,6 +158,103 @@ static CH_WAITS void tail_story(void)
 Test(changes, the_tail_is_read_from_memory_and_all_go_with_the_stream)
 {
     story_run(tail_story, 1, NULL, NULL);
+}
+
+/* A time that is after all before this call and before all after it, by every clock. */
+static CH_WAITS int64_t time_between(void)
+{
+    pass_time(CH_S);
+    int64_t now_us = ch_wall_us(env);
+    pass_time(CH_S);
+    return now_us;
+}
+
+static CH_WAITS void gap_story(void)
+{
+    raise_level();
+    int64_t new_us = time_between();
+    keep_changes(1);
+    write_rows(0, 2);
+    cr_assert_eq(changes_since(new_us), 2);
+    cr_assert_eq(changes_since(0), 2);
+
+    int64_t on_us = time_between();
+    keep_changes(0);
+    write_rows(2, 3);
+    keep_changes(1);
+    int64_t again_us = time_between();
+    write_rows(3, 4);
+    cr_assert_eq(changes_since(on_us), REFUSED);
+    cr_assert_eq(changes_since(again_us), 1);
+
+    delete_table("t");
+    int64_t deleted_us = time_between();
+    ASK(ADMIN(CREATE_TABLE), "{'parent':'" CELL_INSTANCE "','tableId':'t','table':"
+                             "{'changeStreamConfig':{'retentionPeriod':'86400s'}}}");
+    cr_assert_eq(changes_since(again_us), REFUSED);
+    cr_assert_eq(changes_since(deleted_us), 0);
+
+    delete_table("t");
+    deleted_us = time_between();
+    await_operation(ASK(ADMIN(UNDELETE_TABLE), "{'name':'" CELL_TABLE "'}"));
+    keep_changes(1);
+    cr_assert_eq(changes_since(deleted_us), REFUSED);
+}
+
+Test(changes, a_start_time_is_refused_if_a_write_may_lie_before_the_stream)
+{
+    story_run(gap_story, 1, NULL, NULL);
+}
+
+static CH_WAITS void last_tablet_story(void)
+{
+    OK(split_at(5));
+    keep_changes(1);
+    cr_assert_eq(changes_since(0), 0);
+    keep_changes(0);
+    write_rows(7, 8);
+    OK(split_at(6));
+    keep_changes(1);
+    cr_assert_eq(changes_since(0), REFUSED);
+}
+
+Test(changes, a_write_to_any_tablet_lies_before_the_stream)
+{
+    story_run(last_tablet_story, 1, NULL, NULL);
+}
+
+static void slow_write(void *unused)
+{
+    CH_FIBER_ENTRY();
+    write_rows(0, 1);
+}
+
+static CH_WAITS void slow_log_story(void)
+{
+    struct ch_gather writer;
+    for (int server = 0; server < SERVERS; server++) { /* Some server has no part of METADATA. */
+        keep_changes(0);
+        ASK(ADMIN(DROP_ROW_RANGE), "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
+        if (server_of(tablets_of(CELL_TABLE)->tablets[0]) != server)
+            OK(move_to(0, server));
+        slow_appends(TEXT("/tablet/log/%.*s/",
+                          BASE_FMT(ch_bytes_of(tablets_of(CELL_TABLE)->tablets[0]->server))),
+                     3 * CH_S);
+        int64_t before_us = time_between();
+        ch_gather_init(&writer, "writer");
+        ch_gather_add(&writer, slow_write, NULL);
+        pass_time(100 * CH_MS);
+        keep_changes(1);
+        cr_assert_eq(row_count(CH_S), 1);
+        slow_appends(NULL, 0);
+        ch_gather_wait(&writer);
+        cr_assert_eq(changes_since(before_us + 2 * TAB_SECOND_US), REFUSED);
+    }
+}
+
+Test(changes, begin_after_the_last_write_that_was_not_recorded)
+{
+    story_run(slow_log_story, 1, NULL, NULL);
 }
 
 static CH_WAITS struct ch_client_stream *stream_open(struct ch_client *server,
