@@ -31,8 +31,10 @@ function table(at, project, tableId = 'orders') {
     await fill(count, value);
   }
   const drop = () => at.call('DeleteTable', { name });
+  // Without a kept copy of the old table, the new one's stream takes any start time. So only its tokens tell the two apart.
+  const discard = () => at.strata('table', 'discard', name, '--yes');
   return { create, drop, fill,
-    replace: (count, settings) => drop().then(() => create(count, settings, 'new')),
+    replace: (count, settings) => discard().then(() => create(count, settings, 'new')),
     remove: count => mutate(at, name, range(count).map(i => [rowKey(i), { deleteFromRow: {} }])),
     modify: modification => at.call('ModifyColumnFamilies', { name, modifications: [modification] }),
     chunks: async () => (await at.call('ReadRows', { tableName: name })).flatMap(reply => reply.chunks ?? []) };
