@@ -31,7 +31,7 @@ static bool has_number(const struct txn_value *row)
     return row->found && row->value.len == sizeof(uint64_t);
 }
 
-/* ABORTED: another server has leased meanwhile. If the outcome is unknown, nobody gets the block. */
+/* ABORTED: another server has leased meanwhile. After an unknown outcome, nobody has the block. */
 static CH_WAITS struct base_status try_lease(struct qry_request *request, size_t counter,
                                              uint64_t *first)
 {

@@ -154,8 +154,8 @@ static bool seems_old(const struct qry_transactions *all, const uint8_t *token)
 
 /* ---- beginning ---- */
 
-/* Sets *parent if there are reads to inherit. A read-only transaction needs only the timestamp, which
- * the token has. That can be forged, so it is never taken beyond the present. */
+/* Sets *parent if there are reads to inherit. A read-only transaction needs only the timestamp,
+ * which the token has. That can be forged, so it is never taken beyond the present. */
 static struct base_status find_parent(struct qry_transactions *all, const char *database,
                                       struct qry_beginning *beginning,
                                       struct qry_transaction **parent)

@@ -61,7 +61,7 @@ async function streams(from, to) {
     await put(from, 'c', 'new');
     assert.match(await copy.run(0, '--catch-up'), /1 row written/);
     await put(from, 'd', 'new');
-    assert.doesNotMatch(await copy.run(0, '--catch-up'), /all of it/);
+    assert.match(await copy.run(0, '--catch-up'), /1 row written/);
     await copy.run(0, '--verify');
   });
   const google = await standIn(from);

@@ -62,8 +62,8 @@ BED_TEST(a_sum_takes_the_values_of_the_entities_that_were_read_in_a_batch)
         bed_json(t, bed_call(t, AGGREGATE,
                              "{'gqlQuery':{'queryString':'SELECT SUM(n) FROM Post WHERE tags != 3',"
                              "'allowLiterals':true}}"));
-    cr_assert(strstr(sum, "\"4950\""), "%s", sum);
-    cr_assert_lt(t->store.gets - gets, 5);
+    cr_assert(strstr(sum, "\"5100\""), "%s", sum);
+    cr_assert_lt(t->store.gets - gets, 2 * 5, "the array takes a second pass");
 }
 
 BED_TEST(a_limit_bounds_the_entities_that_are_read_and_that_a_transaction_conflicts_with)

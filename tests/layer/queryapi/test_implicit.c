@@ -118,7 +118,7 @@ BED_TEST(relatives_commit_apart_and_see_only_their_own_reads)
     cr_assert_eq(end(t, other.transaction), BASE_ABORTED, "a copy of the reads has lost some");
 }
 
-/* A program may work through a kind with a transaction for each batch, or keep a cursor for days. */
+/* A program may use one transaction for each batch of a kind, or keep a cursor for days. */
 BED_TEST(an_ended_transaction_leaves_an_ordinary_cursor)
 {
     fill(t, ENTITIES);
