@@ -39,6 +39,9 @@ struct walk {
     bool stopped;        /* a page has failed */
     bool stale;          /* the definitions have changed */
     const char *failure; /* why the indexes cannot be built */
+    /* The backfill of foreign keys passes over an entity that exceeds a limit, and fails at its end
+     * with this text. Otherwise all later entities would keep keys that pass for own ones. */
+    const char *skipped;
 };
 
 static struct qry_run run_of(struct build *b)
@@ -95,7 +98,16 @@ static CH_WAITS struct base_status read_batch(const struct walk *walk, const str
     return BASE_STATUS_OK;
 }
 
-static struct base_status add_entries(const struct walk *walk, struct batch *batch, size_t i)
+/* Takes the failure of the batch's last entity, and returns its text for people. */
+static const char *blame(struct walk *walk, const struct batch *batch, struct base_status *status)
+{
+    struct base_bytes name_space = batch->key ? qry_name_space_of(batch->key) : BASE_BYTES_EMPTY;
+    if (name_space.len)
+        *status = base_status_wrap(*status, "in the namespace %.*s", BASE_FMT(name_space));
+    return base_arena_strdup(&walk->b->arena, base_status_text(status));
+}
+
+static struct base_status add_entries(struct walk *walk, struct batch *batch, size_t i)
 {
     struct base_arena *arena = &batch->scratch;
     struct qry_stored stored;
@@ -114,6 +126,13 @@ static struct base_status add_entries(const struct walk *walk, struct batch *bat
         const struct qry_sharing *built = &walk->b->progress.indexes;
         status = qry_entries_to_build(batch->request.server, walk->b->definitions, built->ids,
                                       built->count, entity, arena, &entries);
+    }
+    if (status.code == BASE_INVALID_ARGUMENT &&
+        walk->b->progress.indexes.ids[0] == QRY_FOREIGN_KEYS_INDEX) {
+        if (!walk->skipped)
+            walk->skipped = blame(walk, batch, &status);
+        base_status_free(&status);
+        return BASE_STATUS_OK;
     }
     batch->blamed = base_failed(status);
     if (base_failed(status))
@@ -191,13 +210,8 @@ static struct base_status judge(struct walk *walk, const struct batch *batch,
 {
     bool too_much = status.code == BASE_RESOURCE_EXHAUSTED || /* to read, to write, at once */
                     status.code == BASE_INVALID_ARGUMENT;
-    if (batch->blamed) {
-        struct base_bytes name_space =
-            batch->key ? qry_name_space_of(batch->key) : BASE_BYTES_EMPTY;
-        if (name_space.len)
-            status = base_status_wrap(status, "in the namespace %.*s", BASE_FMT(name_space));
-        walk->failure = base_arena_strdup(&walk->b->arena, base_status_text(&status));
-    }
+    if (batch->blamed)
+        walk->failure = blame(walk, batch, &status);
     if (walk->failure || walk->stale)
         return status;
     if (too_much && (batch->count > 1 || batch->page_bytes > 0)) {
@@ -214,9 +228,12 @@ static struct base_status judge(struct walk *walk, const struct batch *batch,
 
 /* ---- one page ---- */
 
-static CH_WAITS void advance(struct build *b, struct base_bytes next, size_t entities)
+/* The position stays before a skipped entity, so that a walk which resumes meets it again. */
+static CH_WAITS void advance(struct walk *walk, struct base_bytes next, size_t entities)
 {
-    base_buf_set(&b->progress.next, next);
+    struct build *b = walk->b;
+    if (!walk->skipped)
+        base_buf_set(&b->progress.next, next);
     qry_build_advance(b, entities);
     qry_builds_checkpoint(b);
 }
@@ -230,7 +247,7 @@ static CH_WAITS struct base_status write_batches(struct walk *walk, const struct
     int tries = 0;
     for (size_t done = 0; done < page->scanned.count && !base_failed(status) && !walk->stopped;) {
         if (done > *passed && walk->finished == page->number) {
-            advance(walk->b, page->scanned.rows[done].key, done - *passed);
+            advance(walk, page->scanned.rows[done].key, done - *passed);
             *passed = done;
         }
         renew_deadline(walk->b);
@@ -266,7 +283,7 @@ static CH_WAITS struct base_status build_page(void *self, struct qry_page *of)
     }
     walk->stopped = walk->stopped || base_failed(status);
     if (!walk->stopped)
-        advance(walk->b, page->scanned.next, page->scanned.count - passed);
+        advance(walk, page->scanned.next, page->scanned.count - passed);
     walk->finished++;
     ch_cond_broadcast(&walk->turn);
     renew_deadline(walk->b);
@@ -288,8 +305,8 @@ struct base_status qry_build_walk(struct build *b, struct base_bytes kind, bool 
     renew_deadline(b);
     struct base_status status =
         qry_run_end(&run, qry_kind_walk(&walk.source, &run, b->database, sink, PAGES_IN_FLIGHT));
-    *done = !base_failed(status);
-    *failure = walk.failure;
+    *done = !base_failed(status) && !walk.skipped;
+    *failure = base_failed(status) ? walk.failure : walk.skipped;
     if (walk.stale || walk.failure)
         base_status_free(&status);
     return status;

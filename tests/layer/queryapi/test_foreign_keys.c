@@ -223,7 +223,7 @@ BED_TEST(queries_that_read_entities_lose_none_during_the_backfill)
           "", "fd");
 }
 
-/* The backfill stalls at the first entity, whose key is too long for the long form. */
+/* The first entity's key is too long for the long form. The backfill still converts the others. */
 BED_TEST(an_entity_that_cannot_be_indexed_fails_only_filters_on_foreign_keys)
 {
     const char *too_long = TEXT("'v':" KEY_VALUE(IN("%08192d", "", 1)), 0);
@@ -232,6 +232,7 @@ BED_TEST(an_entity_that_cannot_be_indexed_fails_only_filters_on_foreign_keys)
     posts_begin(t, "{kind: L, properties: [{name: x}, {name: v}]}");
     put(t, "a", too_long);
     put(t, "b", "'v':" OWN(2));
+    put(t, "z", "'v':" OF_D(2));
     bed_call(t, COMMIT,
              MUTATE("'upsert':{'key':{'path':[{'kind':'L','name':'l'}]},'properties':{'v':" OF_D(
                  1) ",'x':{'integerValue':1},'y':{'integerValue':1}}}"));
