@@ -110,7 +110,8 @@ static CH_WAITS struct base_status open_transaction(struct qry_request *request,
     return status;
 }
 
-/* The timestamp comes from a cursor, which a client can forge. A failure closes the read. */
+/* A cursor can be forged, and a chain of transactions could keep an old snapshot for as long as it
+ * is stored. A failure closes the read. */
 static CH_WAITS struct base_status check_inherited_time(struct qry_request *request,
                                                         struct qry_read *read)
 {
@@ -136,8 +137,7 @@ struct base_status qry_read_open(struct qry_request *request, const qry_read_opt
         BASE_TRY(begin(request, options->new_transaction, parent, &read->begun));
         read->may_have_child = !has_read_time(options->new_transaction);
         BASE_TRY(open_transaction(request, read->begun, read));
-        return parent.len > 0 && read->hold.read_only ? check_inherited_time(request, read)
-                                                      : BASE_STATUS_OK;
+        return parent.len && read->timestamp ? check_inherited_time(request, read) : BASE_STATUS_OK;
     case OPTION(READ_TIME):
         read->at_given_time = true;
         return check_read_time(request, options->read_time, &read->timestamp);

@@ -177,8 +177,10 @@ BED_TEST(a_cursor_leads_into_no_other_database_and_no_deleted_one)
               "'A'}],'startCursor':'%s'}}",
               changed_cursor(t, "", "other/", 0));
     const qry_run_query_reply *then = bed_call(t, RUN_QUERY, QUERY, READ_ONLY, "");
+    struct batch open = read_batch(t, "", "");
     bed_call(t, bed_method(qry_database_delete), "{'name':'projects/p/databases/(default)'}");
     fill(t, ENTITIES);
+    bed_fails(t, RUN_QUERY, BASE_NOT_FOUND, "was deleted", QUERY, "", open.cursor);
     bed_fails(t, RUN_QUERY, BASE_NOT_FOUND, "was deleted", QUERY, READ_ONLY,
               changed_cursor(t, READ_ONLY, "p/", (uint64_t)then->batch->snapshot_version));
 }
