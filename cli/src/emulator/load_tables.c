@@ -211,12 +211,13 @@ struct base_status cli_rows_load(struct cli *cli, const cli_table_schema *table,
     struct base_status status =
         cli_input_open(&(struct cli_input){ .path = path, .table = true }, &rows.reader.file);
 
+    if (!base_failed(status) && fseek(rows.reader.file, 0, SEEK_SET) != 0)
+        status = base_status_errno(errno, "seek");
     if (base_failed(status)) {
         if (rows.reader.file)
             fclose(rows.reader.file);
         return base_status_wrap(status, "%s", path);
     }
-    rewind(rows.reader.file);
     if (store)
         rows.writer.client = tab_client_new(
             cli->env, &(struct tab_client_options){ .target = address_of(cli), .outside = true });
