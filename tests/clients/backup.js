@@ -63,6 +63,7 @@ async function main() {
   connect();
   let before, first;
   await check('fill a cell', async () => {
+    await strata('setting', 'set', 'statistics-every', '0s'); // On a slow host they would be written between two backups that must be equal.
     const yaml = path.join(folder, 'index.yaml');
     fs.writeFileSync(yaml, 'indexes:\n- kind: Item\n  properties:\n  - name: tags\n  - name: n\n    direction: desc\n');
     await strata('index', 'load', yaml, '--project', 'shop');
