@@ -235,8 +235,7 @@ static CH_WAITS struct base_status duplicates_judge(struct importing *im)
         base_arena_printf(arena, "%s have the same key (%" PRIu64 " duplicate%s in all)", pair,
                           found->count, found->count == 1 ? "" : "s");
 
-    /* Scripts rely on the last row of a column __key__ being stored. */
-    if (im->flags.key && !im->keep_last)
+    if (!im->keep_last)
         return BAD("%s: %s; --keep-last stores the last entity of each key%s", im->source.name,
                    text,
                    im->source.translator.dialect == CLI_DYNAMODB && !im->flags.parent
@@ -571,7 +570,7 @@ const struct cli_command cli_import_commands[] = {
           { "--dry-run", CLI_SWITCH, NULL,
             "Check the file, show types and counts, and store nothing." },
           { "--keep-last", CLI_SWITCH, NULL,
-            "Accept rows with the same value in the --key column, and store the last of them." },
+            "Accept rows with the same key, and store the last of them." },
           { "--decimal", CLI_CHOICE, "point|comma", "The decimal mark." },
           { "--date-order", CLI_CHOICE, "dmy|mdy",
             "Whether the day or the month comes first in a date such as 03/04/2026." },

@@ -102,10 +102,13 @@ __key__,a\n1,03/04/2026|--types a:timestamp --date-order mdy|imported|"a": "2026
 {"__key__": 1, "s": "\\"}1e-999", "a": [{"b": 1e-999}]}||in column a.b, a double rounds 1e-999 to 0.0; --types a.b:text|"s": "\"}1e-999", "a": [{"b": 0.0}]|
 {"__key__": 1, "a" : 1.10 }|--types a:text|imported|"a": "1.10"|
 __key__,a,b\n1,5,true\n2,x,1.5|--infer cell|imported|"a": 5, "b": true|"a": "x", "b": 1.5
-__key__,a\n1,1.1\n2,1.10||in column a, 1.1 and 1.10 become the same number; --types a:text|"a": 1.1|"a": 1.1
+__key__,a\n1,1.1\n2,1.10|--types a:double|imported|"a": 1.1|"a": 1.1
+__key__,a\n1,1.1\n2,1.10|--types a:text|imported|"a": "1.1"|"a": "1.10"
+__key__,a\n1,1.1\n2,1.10|--infer cell|in column a, 1.1 and 1.10 become the same number|"a": 1.1|"a": 1.1
+__key__,a\n1,0\n2,0.00||in column a, 0 and 0.00 become the same number; --types a:text|"a": 0.0|"a": 0.0
 __key__,a\n1,1.20\n2,1.9||1.20 loses its last zero|"a": 1.2|"a": 1.9
-__key__,Version\n1,1.10||may be a version|"Version": 1.1|
-__key__,a\n1,0.10000000000000000001||a double rounds 0.10000000000000000001 to 0.1|"a": 0.1|
+__key__,Version\n1,1.0\n2,1.1||imported|"Version": 1.0|"Version": 1.1
+__key__,a\n1,0.10000000000000000001|--types a:double|a double rounds 0.10000000000000000001 to 0.1|"a": 0.1|
 __key__,a\n1,9007199254740993|--types a:double|a double rounds 9007199254740993|"a": 9007199254740992.0|
 __key__,a\n1,12E3||12E3 is read with an exponent|"a": 12000.0|
 __key__,a\n1,"3,7"||may be a list|"a": 3.7|
@@ -127,7 +130,7 @@ __key__,a\n1,NA\n2,5|--types a:text|imported|"a": "NA"|"a": "5"
 {"id":{"x":1},"a":{"x":null}}|--key id --orient columns|imported|"index": "x", "a": null|
 {"__key__": 1, "a": ["2026-04-03"], "b": "7"}|--types a:timestamp --types b:integer|imported|"a": ["2026-04-03T00:00:00Z"], "b": 7|
 {"__key__": 1, "key": "a/b", "c": {"d": [null]}}||imported|"key": "a/b", "c": {"d": [null]}|
-__key__,a\n1,x\n2,x\n1,y\n2,z||lines 2 and 4 have the same key (2 duplicates|"a": "y"|"a": "z"
+__key__,a\n1,x\n2,x\n1,y\n2,z|--keep-last|lines 2 and 4 have the same key (2 duplicates|"a": "y"|"a": "z"
 id,a\n1,x\n1,y|--key id --keep-last|imported 1 entity|"a": "y"|
 __key__,a\n1,"1,250"||1,250 in column a may mark thousands or decimals; say which with --decimal|"a": "1,250"|
 EOF
@@ -155,7 +158,7 @@ shows '0 results' gql "SELECT * FROM Zip WHERE b = 'x'"
 shows 'imported 9000 entities' import many.csv --kind Many --unindexed a
 shows 'n: 9000' gql 'SELECT COUNT(*) AS n FROM Many'
 { head -2001 many.csv; echo 2000,new; } >again.csv
-shows 'imported 2000 entities' import again.csv --kind Many
+shows 'imported 2000 entities' import again.csv --kind Many --keep-last
 shows '"new"' get Many/2000
 # The service would refuse an entity with so many index entries.
 { seq -f '{"a": %g}' 2000; echo "{\"a\": [$(seq -s, 30000)]}"; } >refused.jsonl
@@ -199,6 +202,11 @@ line 2: Datastore reserves the name __x__|bad.csv|__x__\n1
 line 2: 2024/01 is not a key of kind Bad|bad.csv|__key__\n2024/01
 line 3: the column of --key has no value|bad.csv|a,b\n1,2\n,3|--key a
 lines 2 and 4 have the same key (2 duplicates|bad.csv|a\n1\n2\n1\n2|--key a
+lines 2 and 3 have the same key (1 duplicate|bad.csv|__key__,a\n1,x\n1,y
+1.1 and 1.10 become the same number; --types a:text keeps the text, and --types a:double|bad.csv|a\n1.1\n1.10
+1,1 and 1,10 become the same number|bad.csv|a;b\n1,1;x\n1,10;y
+a double rounds 0.10000000000000000001 to 0.1; --types a:text|bad.csv|a\n0\n0.00\n0.10000000000000000001
+1.10 loses its last zero, and may be a version; --types Version:text|bad.csv|Version\n1.10
 objects 1 and 2 have the same key|bad.json|[{"a": "x"}, {"a": "x"}]|--key a
 1,250 in column a may mark thousands|bad.csv|a\n"1,250"|--types a:double
 421.878 in column b may mark thousands|bad.csv|a;b\n1.5;421.878\n2.125;900

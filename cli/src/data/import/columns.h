@@ -162,13 +162,17 @@ void cli_nested_survey(struct cli_schema *schema, struct base_arena *arena,
                        const struct cli_field *field, uint64_t line);
 /* After cli_schema_decide. It also fails if a flag names a column that the survey has not seen. */
 struct base_status cli_nested_decide(struct cli_schema *schema) BASE_MUST_CHECK;
-/* As cli_field_read, for the field and all inside it. With `notes`, it also notes the losses. */
+/* As cli_field_read, for the field and all inside it. With `notes`, it also looks for losses. */
 struct base_status cli_nested_read(struct cli_schema *schema, struct base_arena *arena,
                                    const struct cli_field *field, const qry_entity *types,
                                    bool notes, qry_value **value) BASE_MUST_CHECK;
 
 /* ---- losses.c ---- */
 
+/* Fails if the type that the command has chosen for a table's column clearly changes the cell. */
+struct base_status cli_losses_check(struct cli_schema *schema, struct base_arena *arena,
+                                    const struct cli_field *field,
+                                    const qry_value *value) BASE_MUST_CHECK;
 /* Adds a note if `value`, which cli_field_read has made, may not be what the field says. */
 void cli_losses_note(struct cli_schema *schema, struct base_arena *arena,
                      const struct cli_field *field, const qry_value *value);

@@ -1,6 +1,7 @@
 /* losses.c: see columns.h. A conversion may lose digits, may make two cells the same, or may make a
- * number of what only looks like one. A column gets one note for its numbers and times, about the
- * first such cell, and one for its nulls. */
+ * number of what only looks like one. Such a loss is an error if it is clear, and the command has
+ * chosen the type. Otherwise a column gets one note for its numbers and times, about the first such
+ * cell, and one for its nulls. */
 #include <ctype.h>
 #include <float.h>
 #include <math.h>
@@ -119,6 +120,19 @@ static const char *merging(struct cli_schema *schema, const struct cli_column *c
     return NULL;
 }
 
+static bool is_named_for_versions(struct base_arena *arena, const struct cli_column *column)
+{
+    const char *name = base_bytes_cstr(arena, column->name);
+
+    return strcasestr(name, "release") ||
+           (strcasestr(name, "version") && !strcasestr(name, "conversion"));
+}
+
+static const char *zero_loss(const struct cli_schema *schema, const char *padded)
+{
+    return base_arena_printf(schema->arena, "%s loses its last zero, and may be a version", padded);
+}
+
 /* Amounts such as 1.10 and 2.25 all have as many decimals, and programs otherwise write no zero
  * after the last one. That leaves versions and section numbers. */
 static const char *versioning(const struct cli_schema *schema, struct base_arena *arena,
@@ -130,19 +144,13 @@ static const char *versioning(const struct cli_schema *schema, struct base_arena
     if (decimals == 0 || strpbrk(text, "eE"))
         return NULL;
     if (column->decimals == 0) {
-        const char *name = base_bytes_cstr(arena, column->name);
-
         column->decimals = decimals;
-        column->like_versions = strcasestr(name, "release") ||
-                                (strcasestr(name, "version") && !strcasestr(name, "conversion"));
+        column->like_versions = is_named_for_versions(arena, column);
     }
     column->like_versions |= decimals != column->decimals;
     if (decimals > 1 && point[decimals] == '0' && !column->padded)
         column->padded = shown(schema, base_bytes_str(text));
-    return column->like_versions && column->padded
-               ? base_arena_printf(schema->arena, "%s loses its last zero, and may be a version",
-                                   column->padded)
-               : NULL;
+    return column->like_versions && column->padded ? zero_loss(schema, column->padded) : NULL;
 }
 
 static const char *resemblance(const struct cli_schema *schema, struct base_arena *arena,
@@ -171,6 +179,40 @@ static const char *resemblance(const struct cli_schema *schema, struct base_aren
     return comma ? NULL : versioning(schema, arena, column, text);
 }
 
+/* ---- the errors ---- */
+
+/* A table does not say that its cells are numbers, as JSON does. */
+static bool is_inferred_double(const struct cli_schema *schema, const struct cli_column *column)
+{
+    return schema->separator && !column->is_inner && !column->declared &&
+           column->type == CLI_AS_DOUBLE;
+}
+
+struct base_status cli_losses_check(struct cli_schema *schema, struct base_arena *arena,
+                                    const struct cli_field *field, const qry_value *value)
+{
+    const struct cli_column *column = field->column;
+
+    if (!is_inferred_double(schema, column) || cli_as_of(value) != CLI_AS_DOUBLE)
+        return BASE_STATUS_OK;
+    struct base_bytes text = cli_trimmed(field->cell.text);
+    double real = value->double_value;
+    const char *loss = rounding(schema, text, column->spelling.decimal_comma ? ',' : '.', real);
+    /* Amounts often have both 0 and 0.00, which lose nothing. */
+    bool has_fraction = isfinite(real) && real != trunc(real);
+
+    if (!loss && has_fraction)
+        loss = merging(schema, column, text, value);
+    if (!loss && has_fraction && text.data[text.len - 1] == '0' &&
+        !strpbrk(base_bytes_cstr(arena, text), "eE") && is_named_for_versions(arena, column))
+        loss = zero_loss(schema, shown(schema, text));
+    if (!loss)
+        return BASE_STATUS_OK;
+    return BAD("in column %s, %s; %s keeps the text, and %s stores numbers",
+               shown(schema, column->name), loss, cli_types_flag(schema, column->name, CLI_AS_TEXT),
+               cli_types_flag(schema, column->name, CLI_AS_DOUBLE));
+}
+
 /* ---- the notes ---- */
 
 static const char *cell_loss(struct cli_schema *schema, struct base_arena *arena,
@@ -183,7 +225,7 @@ static const char *cell_loss(struct cli_schema *schema, struct base_arena *arena
 
     if (type == CLI_AS_POINT)
         return json_rounding(schema, arena, text, false);
-    if (type == CLI_AS_DOUBLE)
+    if (type == CLI_AS_DOUBLE && !is_inferred_double(schema, column))
         loss = rounding(schema, text, comma ? ',' : '.', value->double_value);
     if (loss || column->declared || (type != CLI_AS_DOUBLE && type != CLI_AS_INTEGER))
         return loss;

@@ -309,7 +309,9 @@ struct base_status cli_nested_read(struct cli_schema *schema, struct base_arena 
     BASE_TRY(cli_field_read(schema, arena, field, types, value));
     if (*value && !converted && cli_as_of(*value) == CLI_AS_JSON)
         return field_walk(walk, field, value);
-    if (*value && notes)
-        cli_losses_note(schema, arena, field, *value);
+    if (!*value || !notes)
+        return BASE_STATUS_OK;
+    BASE_TRY(cli_losses_check(schema, arena, field, *value));
+    cli_losses_note(schema, arena, field, *value);
     return BASE_STATUS_OK;
 }
