@@ -9,7 +9,7 @@ target_compile_definitions(chassis_fiber PRIVATE $<$<BOOL:${HAVE_C_FCONTEXT}>:HA
 target_compile_options(chassis_fiber PRIVATE -g2) # tools/gdb-fibers.py reads these structures.
 strata_part(env PUBLIC_DEPS chassis_fiber chassis_proto DEPS proto_rpc ZLIB::ZLIB)
 strata_part(obs PUBLIC_DEPS chassis_env DEPS PkgConfig::JANSSON m)
-strata_part(real PUBLIC_DEPS chassis_obs chassis_trust DEPS PkgConfig::GRPC PkgConfig::ABSL Threads::Threads)
+strata_part(real PUBLIC_DEPS chassis_obs chassis_trust DEPS PkgConfig::GRPC PkgConfig::ABSL PkgConfig::CRYPTO Threads::Threads)
 # gRPC 1.51 has the first function, and 1.83 the second.
 include(CheckSymbolExists)
 block()

@@ -2,6 +2,7 @@
 #include <absl/synchronization/mutex.h>
 #include <grpc/grpc.h>
 #include <grpc/support/log.h>
+#include <openssl/crypto.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -38,6 +39,10 @@ extern "C" void ch__grpc_start(void)
     /* gRPC's default, c-ares, ignores nsswitch.conf and asks DNS for what /etc/hosts lacks of a
      * name. The choice has no other interface. */
     setenv("GRPC_DNS_RESOLVER", "native", 0);
+    /* gRPC's detached threads may end while the process exits. Such a thread frees its own part of
+     * OpenSSL's state, which OpenSSL's exit handler would free a second time. This works only as
+     * the first call of OpenSSL. */
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
     grpc_init();
 }
 

@@ -1,6 +1,7 @@
 /* The real env: posts from other threads all arrive, timers end, files do what they say and
  * name the culprit. */
 #include <fcntl.h>
+#include <openssl/rand.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -197,6 +198,33 @@ static int signal_main(struct ch_env *env, void *arg)
 Test(env, sigterm_cancels_the_main_fiber)
 {
     cr_assert_eq(ch_env_run(signal_main, NULL), 7);
+}
+
+static int openssl_main(struct ch_env *env, void *arg)
+{
+    CH_FIBER_ENTRY();
+    unsigned char byte;
+    return RAND_bytes(&byte, 1);
+}
+
+/* It stands for a thread of gRPC that is still there when the process exits. */
+static void use_openssl_late(void)
+{
+    _exit(OPENSSL_init_crypto(0, NULL) == 1 ? EXIT_SUCCESS : EXIT_FAILURE);
+}
+
+Test(env, the_exit_does_not_free_openssl_beside_other_threads)
+{
+    int status;
+    pid_t child = fork();
+    if (child == 0) {
+        atexit(use_openssl_late); /* It runs after any handler that OpenSSL registers. */
+        if (ch_env_run(openssl_main, NULL) != 1)
+            abort();
+        exit(EXIT_FAILURE);
+    }
+    cr_assert_eq(waitpid(child, &status, 0), child);
+    cr_assert_eq(status, 0);
 }
 
 static void wait_a_little(void *arg)
