@@ -88,7 +88,7 @@ static CH_WAITS struct base_status begin(struct qry_request *request, const stru
     BASE_TRY(qry_builds_add(request));
     do
         status = store_building(request, b);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(request->server->env, &status, &tries));
     BASE_TRY(status);
     BASE_TRY(qry_builds_add(request));
     return qry_builds_begin(request->server, request->database);

@@ -103,7 +103,7 @@ static CH_WAITS struct base_status change_state(struct build *b, const struct qr
         index.state = to;
         index.failure = failure ? base_bytes_str(failure) : BASE_BYTES_EMPTY;
         status = qry_definitions_store(&b->request, b->definitions, &index, 1);
-        if (!qry_try_again(&status, &tries))
+        if (!qry_try_again(b->request.server->env, &status, &tries))
             return status;
     }
 }

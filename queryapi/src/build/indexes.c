@@ -181,7 +181,7 @@ static CH_WAITS struct base_status add(struct qry_request *request, const struct
     BASE_TRY(qry_builds_add(request));
     do
         status = add_missing(request, wanted, count, was_there);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(request->server->env, &status, &tries));
     BASE_TRY(status);
     return qry_builds_add(request);
 }
@@ -325,7 +325,7 @@ struct base_status qry_index_remove(struct qry_request *request, uint64_t id)
     BASE_TRY(qry_builds_add(request));
     do
         status = mark_deleted(request, id);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(request->server->env, &status, &tries));
     BASE_TRY(status);
     BASE_TRY(qry_builds_add(request));
     return qry_builds_begin(request->server, request->database);

@@ -54,7 +54,7 @@ static CH_WAITS struct base_status step_run(struct step s,
     do {
         base_arena_reset(&arena);
         status = try(&s);
-    } while (qry_try_again(&status, &tries));
+    } while (qry_try_again(s.database.env, &status, &tries));
     base_arena_free(&arena);
     return status.code == BASE_NOT_FOUND ? fence_explain(s.fill->run, status) : status;
 }

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TRIES = 5, PATIENCE_S = 10, PRUNE_ROWS = 1000, MARK_DAYS = 30 };
+enum { PATIENCE_S = 10, PRUNE_ROWS = 1000, MARK_DAYS = 30 };
 
 static ch_time patience(const struct qry_server *server)
 {
@@ -107,7 +107,7 @@ static CH_WAITS struct base_status commit(struct qry_book *book)
 
 static CH_WAITS struct base_status run(struct qry_server *server, qry_book_fn *fn, void *arg)
 {
-    for (int tries = 1;; tries++) {
+    for (int tries = 0;;) {
         struct qry_book book;
         qry_book_open(&book, server);
         qry_book_change(&book, QRY_LEDGER_HEAD);
@@ -115,9 +115,8 @@ static CH_WAITS struct base_status run(struct qry_server *server, qry_book_fn *f
         if (!base_failed(book.status))
             book.status = commit(&book);
         struct base_status status = qry_book_close(&book);
-        if (status.code != BASE_ABORTED || tries == TRIES)
+        if (!qry_try_again(server->env, &status, &tries))
             return status;
-        base_status_free(&status);
     }
 }
 

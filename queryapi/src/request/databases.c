@@ -77,7 +77,7 @@ struct base_status qry_database_admit(struct qry_request *request)
     int tries = 0;
     do
         status = record(request);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(server->env, &status, &tries));
     if (!base_failed(status))
         *known = hash;
     return status;

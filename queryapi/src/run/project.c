@@ -82,7 +82,7 @@ struct base_status qry_project_record_deletion(struct qry_project project, uint6
     int tries = 0;
     do
         status = try_record(project, timestamp);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(project.cluster.env, &status, &tries));
     return status;
 }
 

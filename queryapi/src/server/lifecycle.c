@@ -116,7 +116,7 @@ struct base_status qry_database_delete(struct qry_request *request, void *messag
     BASE_TRY(use_check(request));
     do
         status = try_delete(request, ch_bytes_of(in->etag), &database);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(env, &status, &tries));
     BASE_TRY(status);
     database->delete_time = qry_time_of(request->arena, (uint64_t)ch_wall_us(env));
     *reply = operation_of(request, deletion, database);

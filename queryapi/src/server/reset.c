@@ -45,7 +45,7 @@ static CH_WAITS struct base_status empty(struct qry_request *request, bool *had_
         return delete_by_pages(request);
     do
         status = try_replace(request);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(request->server->env, &status, &tries));
     if (!base_failed(status))
         return qry_ledger_outdate(request->server, request->database);
     if (status.inner) /* the commit may still happen */

@@ -183,7 +183,7 @@ struct base_status qry_settings_change(struct qry_request *request, qry_settings
     int tries = 0;
     do
         status = try_change(request, change, wanted);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(request->server->env, &status, &tries));
     return status;
 }
 

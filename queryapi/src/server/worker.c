@@ -95,7 +95,7 @@ static CH_WAITS struct base_status row_write(struct qry_transfer *t,
         d.deadline = now + QRY_TRANSFER_STEP_S * CH_S;
     do
         status = try_write(t, outcome, d);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(d.env, &status, &tries));
     if (!base_failed(status)) {
         t->written_at = now;
         t->request.deadline = now + QRY_TRANSFER_STEP_S * CH_S;

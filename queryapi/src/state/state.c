@@ -1,6 +1,7 @@
 /* state.c: see queryapi/database.h and state.h. */
 #include "state.h"
 
+#include "base/backoff.h"
 #include "chassis/env.h"
 #include "chassis/proto.h"
 #include "google/firestore/admin/v1/database.pb-c.h"
@@ -196,12 +197,18 @@ struct base_status qry_database_write(struct qry_database d, struct txn_commit c
     return txn_commit(d.txn, d.name, &commit, d.deadline, &at);
 }
 
-bool qry_try_again(struct base_status *status, int *tries)
+bool qry_try_again(struct ch_env *env, struct base_status *status, int *tries)
 {
-    if (status->code != BASE_ABORTED || ++*tries == QRY_COMMIT_TRIES)
+    enum { PAUSE_FIRST_MS = 2, PAUSE_MAX_MS = 1000 };
+    /* An ABORTED of this layer, as for a wrong etag, would only be repeated. */
+    if (status->code != BASE_ABORTED || !status->inner || ++*tries == QRY_COMMIT_TRIES)
         return false;
     base_status_free(status);
-    return true;
+    ch_time most = base_backoff(PAUSE_FIRST_MS * CH_MS, PAUSE_MAX_MS * CH_MS, (unsigned)*tries - 1);
+    ch_time pause = (ch_time)ch_random_below(env, (uint64_t)most);
+    if (ch_sleep_until(env, ch_in(env, pause)) == CH_CANCELLED)
+        *status = ch_outcome_status(CH_CANCELLED, "wait after a conflict");
+    return !base_failed(*status);
 }
 
 /* ---- marks ---- */
@@ -261,6 +268,6 @@ struct base_status qry_database_fence(struct qry_database database, const char *
     int tries = 0;
     do
         status = try_fence(database, operation);
-    while (qry_try_again(&status, &tries));
+    while (qry_try_again(database.env, &status, &tries));
     return status;
 }

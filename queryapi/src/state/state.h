@@ -52,8 +52,10 @@ struct base_status qry_database_write(struct qry_database database, struct txn_c
 struct base_status qry_database_fence(struct qry_database database,
                                       const char *operation) CH_WAITS BASE_MUST_CHECK;
 
-/* Whether to try once more after ABORTED. Then it frees the status. *tries begins at 0. */
+/* Whether to try once more after the txlayer has answered ABORTED. Then it frees the status, and
+ * pauses, because reads do not see the commit that has won until it is synced. All pauses together
+ * take about five seconds. *tries begins at 0. */
 enum { QRY_COMMIT_TRIES = 20 };
-bool qry_try_again(struct base_status *status, int *tries);
+bool qry_try_again(struct ch_env *env, struct base_status *status, int *tries) CH_WAITS;
 
 #endif

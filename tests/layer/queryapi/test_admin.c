@@ -135,6 +135,32 @@ BED_TEST(operation_that_fails)
                  STATE(ERROR));
 }
 
+struct creators {
+    struct bed *t;
+    int begun;
+};
+
+static void create_next(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct creators *creators = arg;
+    struct bed *t = creators->t;
+    create(t, base_arena_printf(&t->arena, INDEX("K%d", TWO("v", "w")), creators->begun++));
+}
+
+/* Terraform creates ten resources at a time. Each request conflicts with the others, and reads the
+ * same old definitions for as long as the winner's commit is being synced. */
+BED_TEST(indexes_are_created_at_once_on_a_slow_disk)
+{
+    enum { INDEXES = 10 };
+    struct creators creators = { .t = t };
+    t->store.sync_us = 200000;
+    ch_gather_many("creators", INDEXES, create_next, &creators);
+    const list_reply *all = bed_call(t, ADMIN_LIST_INDEXES, "{}");
+    cr_assert_eq(all->n_indexes, INDEXES);
+    cr_assert_gt(t->store.aborted, 0);
+}
+
 /* Pages hold every index once, in order, and the last has no token. */
 BED_TEST(pages_of_indexes)
 {

@@ -106,6 +106,19 @@ BED_TEST(the_transactions_of_one_server_do_not_abort_each_other)
     cr_assert_eq(enter(t, "a", report(t, 1, 1, "")), 30 + 100);
 }
 
+/* A transaction reads the old rows until the commit that it has conflicted with is synced. */
+BED_TEST(a_transaction_waits_for_a_slow_commit_of_another_server)
+{
+    struct ch_gather gather;
+    t->store.sync_us = 200000;
+    ch_gather_init(&gather, "servers");
+    ch_gather_add(&gather, run_book, keeper(t, "a"));
+    ch_gather_add(&gather, run_book, keeper(t, "b"));
+    ch_gather_wait(&gather);
+    cr_assert_gt(t->store.aborted, 0);
+    cr_assert_eq(enter(t, "a", report(t, 1, 1, "")), 2 + 100);
+}
+
 BED_TEST(tables_of_all_zones_are_charged_once_by_time)
 {
     const char *table = "{\"stored\":[{\"project\":\"p\",\"database\":\"i\",\"amounts\":[0,0,0,0,0,"

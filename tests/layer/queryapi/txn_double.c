@@ -259,6 +259,17 @@ static bool must_yield(struct double_store *store, const char *database,
     return locked;
 }
 
+/* All commits wait equally long, so they are synced in the order of their timestamps. */
+static CH_WAITS void wait_for_sync(struct txn_client *client, uint64_t timestamp)
+{
+    struct double_store *store = client->store;
+    if (store->in_flight++ == 0)
+        store->synced = timestamp - 1;
+    (void)ch_sleep_until(client->env, ch_in(client->env, (ch_time)store->sync_us * CH_US));
+    store->synced = timestamp;
+    store->in_flight--;
+}
+
 struct base_status txn__stored_commit(struct txn_client *client, const char *database,
                                       const struct txn_commit *commit, ch_time deadline,
                                       uint64_t *timestamp)
@@ -293,6 +304,8 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
         known->timestamp = store->last;
         HASH_ADD(hh, store->commits, id, 16, known);
         store->commits_done++;
+        if (store->sync_us)
+            wait_for_sync(client, known->timestamp);
     }
     *timestamp = known->timestamp;
     if (commit->repeated)

@@ -23,15 +23,18 @@ struct double_store {
     uint64_t last;                  /* timestamp given out */
     int64_t (*clock_us)(void *arg); /* NULL: only counts up */
     void *clock_arg;
-    uint64_t seed;          /* of the draws; a test with several seeds in one world sets each */
-    bool plain_answers;     /* nothing is drawn, for a test that counts requests, rows or time */
-    uint64_t delay_us_max;  /* every call waits a random time before and after it acts */
-    int lose_commits;       /* so many commits act, and answer UNAVAILABLE */
-    const char *down;       /* not NULL: every call fails with this text */
-    size_t looks_max;       /* rows that a page looks at, deleted ones too; 0: all */
-    uint64_t scan_us;       /* what a page takes */
-    uint64_t kept_us;       /* scans further back are refused; 0: none is */
-    size_t writes_max;      /* rows that a commit may write; 0: any number */
+    uint64_t seed;         /* of the draws; a test with several seeds in one world sets each */
+    bool plain_answers;    /* nothing is drawn, for a test that counts requests, rows or time */
+    uint64_t delay_us_max; /* every call waits a random time before and after it acts */
+    uint64_t sync_us;   /* so long a commit is in flight: it conflicts, but reads stay below it */
+    unsigned in_flight; /* such commits now */
+    uint64_t synced;    /* the timestamp of a strong read while there are any */
+    int lose_commits;   /* so many commits act, and answer UNAVAILABLE */
+    const char *down;   /* not NULL: every call fails with this text */
+    size_t looks_max;   /* rows that a page looks at, deleted ones too; 0: all */
+    uint64_t scan_us;   /* what a page takes */
+    uint64_t kept_us;   /* scans further back are refused; 0: none is */
+    size_t writes_max;  /* rows that a commit may write; 0: any number */
     unsigned timeout_every; /* every n-th scan of a client's database times out; 0: none */
     unsigned client_scans;  /* for that */
     const char *lost;       /* not NULL: scans of this database fail */

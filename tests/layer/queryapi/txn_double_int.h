@@ -85,9 +85,12 @@ static inline uint64_t now(struct double_store *store)
     return clock > store->last ? clock : store->last;
 }
 
-/* A read at 0 sees everything; one at a time to come holds later commits above it. */
+/* A read at 0 sees every commit that is not in flight. One at a time to come holds later commits
+ * above it. */
 static inline uint64_t read_at(struct double_store *store, uint64_t timestamp)
 {
+    if (!timestamp && store->in_flight)
+        return store->synced;
     uint64_t at = timestamp ? timestamp : now(store);
     store->last = at > store->last ? at : store->last;
     return at;
