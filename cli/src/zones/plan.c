@@ -11,7 +11,7 @@
 #include "shards.h"
 
 enum { POLL_MS = 500, TOLD_MS = 5000, HEARD_MS = 2000, MEMBERS_A_SERVER_MAX = 256 };
-enum { VOTERS_S = 120 };
+enum { VOTERS_S = 120, ELECTION_S = 15 };
 
 struct change {
     struct cli *cli;
@@ -69,6 +69,19 @@ static CH_WAITS struct base_status led_check(struct change *change)
                           : base_status_make(BASE_UNAVAILABLE, "no txserver answers");
 }
 
+/* The txservers move leaders by themselves, and a shard has none for a moment then. */
+static CH_WAITS struct base_status leaders_await(struct change *change)
+{
+    ch_time deadline = ch_in(change->cli->env, ELECTION_S * CH_S);
+    struct base_status status = led_check(change);
+
+    while (base_failed(status) && cli_poll(change->cli, POLL_MS, deadline)) {
+        base_status_free(&status);
+        status = led_check(change);
+    }
+    return status;
+}
+
 static CH_WAITS struct base_status change_begin(struct cli *cli, struct change *change)
 {
     struct cli_record record;
@@ -79,7 +92,7 @@ static CH_WAITS struct base_status change_begin(struct cli *cli, struct change *
         return base_status_make(BASE_FAILED_PRECONDITION,
                                 "this needs feature level 2; strata upgrade finish raises it");
     BASE_TRY(cli_job_get(cli, "txserver", &change->job));
-    BASE_TRY(led_check(change));
+    BASE_TRY(leaders_await(change));
     if (change->shards < change->plan.shards)
         change->shards = change->plan.shards;
     return BASE_STATUS_OK;

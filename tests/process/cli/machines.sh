@@ -62,6 +62,10 @@ load 2 & loads="$loads $!"
 trap 'kill $loads 2>/dev/null; finish' EXIT
 
 refuses 'strata shards servers' job scale txserver 4
+# The command waits while the shards have no leader for a moment.
+mapfile -t txservers < <(pgrep -f -- "/txserver .*$STRATA_DIR/")
+kill -STOP "${txservers[@]}" || fail "there is no txserver"
+{ sleep 4; kill -CONT "${txservers[@]}"; } &
 shows 'shard-4' shards add 1
 
 step "drain m2"
