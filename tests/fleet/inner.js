@@ -3,11 +3,12 @@
 //   node inner.js cell STRATA DIR                      with the folders of attacks.sh
 //   node inner.js zones STRATA DIR MACHINE ADMIN       with credentials of another zone
 //   node inner.js viewer STRATA DIR VIEWER             with those of a read-only administrator, in the cluster of read_only.js
-const { execFileSync } = require('child_process');
+const { execFile, execFileSync } = require('child_process');
 const crypto = require('crypto');
 const fs = require('fs');
 const net = require('net');
 const path = require('path');
+const { promisify } = require('util');
 const grpc = require('@grpc/grpc-js');
 const loader = require('@grpc/proto-loader');
 const { assert, check, finish, until } = require('../clients/check');
@@ -168,12 +169,13 @@ async function machines(servers, leader) {
   });
   await check('a forgotten machine loses its open calls, and is refused everywhere', async () => {
     const others = Object.values(servers).map(server => connect(server.address, 'h4/credentials'));
-    let begin;
+    let forgetting; // After the lock-out, the command waits for the shards, which may take longer than the call's deadline.
     const watch = await call(m4, named('Names/Watch'), { prefix: '/prod/nothing' }, () => {
-      if (!begin) strata('machine', 'forget', 'm4', '--yes');
-      begin ??= Date.now();
+      forgetting ??= promisify(execFile)(program, ['--dir', dir, 'machine', 'forget', 'm4', '--yes']);
     });
-    assert(begin && watch.code === 'UNAVAILABLE', watch.text);
+    await forgetting;
+    assert(forgetting && watch.code === 'UNAVAILABLE', watch.text);
+    const begin = Date.now();
     for (const client of others)
       while (!/not on the roster/.test((await call(client, named('Process/ListTroubles'))).text)) assert(Date.now() - begin < 60000);
     return `${Date.now() - begin} ms after the command, ${await sweep(servers, 'h4/credentials', 'UNAVAILABLE', anyOf(JOIN, RENEW))}`;
