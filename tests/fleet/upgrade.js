@@ -21,7 +21,8 @@ if (spawnSync('unshare', ['--net', 'true']).status !== 0) {
 const { NEW_STRATA, NEW_PACKAGE, ZONES } = process.env;
 const ZONE_FLAGS = { north: [], south: ['--zone-of', 'north'], tower: ['--zone-of', 'north', '--witness'] };
 const TRANSIENT = /^(UNAVAILABLE|DEADLINE_EXCEEDED|ABORTED|ECONNREFUSED|ECONNRESET|EPIPE)$/;
-const CONNECTIONS_MAX = 1200; // The restarted tasks need a few hundred. A connection for each question would make thousands.
+const CONNECTIONS_MAX = 1200; // The restarts cause a few hundred. A connection for each question would make thousands.
+const UPGRADE_GID = 4242; // Only `strata upgrade` runs with this group, by which the packet filter knows its sockets.
 const cluster = new FaultyCluster(process.argv[2]), documents = new Documents('documents');
 const hostsOf = ZONES ? { Datastore: [1, 2], Bigtable: [1] } : { Datastore: cluster.hosts, Bigtable: cluster.hosts };
 let zones, clients, loads; // `zones` has a client at the first host of each zone.
@@ -125,19 +126,22 @@ const stage = (name, work) => check(name, async () => {
 
 async function changeTo(version, ...args) {
   for (const zone of zones) {
-    await zone.strata('upgrade', ...args, '--watch', '0');
+    const [program, words, options] = cluster.command(zone.number, ['upgrade', ...args, '--watch', '0']);
+    await execute(program, words, { ...options, gid: UPGRADE_GID }).catch(error => assert.fail(error.message + error.stdout));
     const processes = (await zone.strata('upgrade', 'status')).trim().split('\n').slice(1, -1);
     const others = processes.filter(line => line.split(/ +/)[2] !== version);
     assert(processes.length > 0 && others.length === 0, `not at ${version}: ${others.join('; ')}`);
   }
 }
 
-// The TCP connections that the first host has opened, which is where the commands run.
-function connectionsOpened() {
-  const { stdout } = spawnSync('ip', ['netns', 'exec', `${cluster.namespace}1`, 'cat', '/proc/net/snmp'], { encoding: 'utf8' });
-  const [names, values] = stdout.match(/^Tcp:.*/gm).map(line => line.split(' '));
-  return values[names.indexOf('ActiveOpens')] - values[names.indexOf('AttemptFails')];
-}
+// Counts the TCP connections that `strata upgrade` begins on the first host. Those of the daemons grow with the time that the upgrade takes.
+const connections = {
+  startCounting: () => cluster.nft(1, `table ip test {
+    counter begun {}
+    chain output { type filter hook output priority 0; meta skgid ${UPGRADE_GID} tcp flags syn / syn,ack counter name begun; }
+  }`),
+  count: async () => Number(/packets (\d+)/.exec((await cluster.nft(1, 'list counter ip test begun')).stdout)[1]),
+};
 
 async function finishUpgrade() {
   for (const zone of zones) {
@@ -161,11 +165,11 @@ async function main() {
     cluster.programs = oldPrograms;
   });
   cluster.programs = path.dirname(NEW_STRATA);
-  const openedBefore = connectionsOpened();
+  await connections.startCounting();
   await stage('forward again', () => changeTo(NEW, NEW_PACKAGE));
-  await check('the upgrade keeps its connections between two surveys', () => {
-    const opened = connectionsOpened() - openedBefore;
-    assert(opened < CONNECTIONS_MAX, `${opened} connections were opened`);
+  await check('the upgrade keeps its connections between two surveys', async () => {
+    const opened = await connections.count();
+    assert(opened > 0 && opened < CONNECTIONS_MAX, `${opened} connections were opened`);
     return `${opened} connections`;
   });
   await stage('finished, with old versions in history files', async () => {
