@@ -1,13 +1,19 @@
 /* Runs a test, and prints the CPU time of all its processes. The daemons of a local cluster leave
  * their parent, so time(1) misses them. This program adopts them as a subreaper.
+ * It skips the test after the time STRATA_START_BY, in seconds since 1970, because ctest's own
+ * --stop-time fails the tests that are running.
  *
  *   cpu_time COMMAND [ARGUMENT...] */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
+
+enum { SKIPPED = 77 };
 
 static double seconds(struct timeval time)
 {
@@ -19,6 +25,11 @@ int main(int argc, char **argv)
     if (argc < 2) {
         fprintf(stderr, "usage: cpu_time COMMAND [ARGUMENT...]\n");
         return 2;
+    }
+    const char *start_by = getenv("STRATA_START_BY");
+    if (start_by && time(NULL) > strtoll(start_by, NULL, 10)) {
+        puts("The time for starting tests is over.");
+        return SKIPPED;
     }
     pid_t test = prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 ? fork() : -1;
     if (test == 0)
