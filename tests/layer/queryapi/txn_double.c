@@ -1,6 +1,7 @@
 /* txn_double.c: see txn_double.h. Rows in a tree by database, NUL, key; each with its versions,
  * oldest first. A commit acts at one instant: it validates against the last version of every key
- * and of every row of a range, and appends. txn_double_reads.c has the gets and scans. */
+ * and of every row of a range, and appends. Strong reads see it after `sync_us`.
+ * txn_double_reads.c has the gets and scans. */
 #include "txn_double_int.h"
 
 #include "chassis/version.h"
