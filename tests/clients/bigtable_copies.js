@@ -59,7 +59,7 @@ async function backups() {
     assert.strictEqual(ids(page), 'copy second');
     await cluster.backup('second').delete();
     assert.strictEqual(ids((await admin.listBackups(next, { autoPaginate: false }))[0]), 'first');
-    await refuses(3, /'filter' : expected name/, () => list({ filter: 'colour = red' }));
+    await refuses(3, /'filter' : expected a known field before "colour/, () => list({ filter: 'colour = red' }));
     await refuses(3, /'order_by'/, () => list({ orderBy: 'name up' }));
   });
 

@@ -6,6 +6,7 @@ strata_test(test_proto_gen SOURCES ${proto_tests}/proto/test_proto_gen.c DEPS pr
 strata_test(test_proto_decode SOURCES ${proto_tests}/proto/test_proto_decode.c DEPS chassis_proto proto_test
   PRIVATE_OF chassis)
 strata_test(test_proto_lenient SOURCES ${proto_tests}/proto/test_proto_lenient.c DEPS chassis_proto proto_test)
+strata_test(test_list_filter SOURCES ${proto_tests}/proto/test_list_filter.c DEPS chassis_proto proto_test)
 strata_test(test_proto_json SOURCES ${proto_tests}/proto/test_proto_json.c DEPS chassis_proto proto_test
   PRIVATE_OF chassis)
 

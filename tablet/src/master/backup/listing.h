@@ -1,12 +1,9 @@
 /* listing.h: filter, order and pages of ListBackups. Pure.
  *
- *   filter     = either { [AND] either }
- *   either     = term { OR term }
- *   term       = NOT term | ( filter ) | FIELD OPERATOR VALUE
- *   order_by   = FIELD [asc | desc] { , ... }
+ *   order_by = FIELD [asc | desc] { , ... }
  *
- * The operators are < <= = != >= > and ":", which means "contains". Case does not matter. A page
- * token is the sort key of the page's last backup, so deletions between two pages do no harm. */
+ * Case matters neither there nor in the filter (chassis/list_filter.h). A page token is the sort
+ * key of the page's last backup, so deletions between two pages do no harm. */
 #ifndef TAB_LISTING_H
 #define TAB_LISTING_H
 
