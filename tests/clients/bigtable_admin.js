@@ -52,7 +52,7 @@ async function main() {
     assert.strictEqual(metadata.description, 'new');
     assert(metadata.multiClusterRoutingUseAny);
     const [profiles] = await instance.getAppProfiles();
-    assert.deepStrictEqual(profiles.map(p => p.id), ['web']);
+    assert.deepStrictEqual(profiles.map(p => p.id), ['default', 'web']);
     await profile.delete({ ignoreWarnings: true });
     assert.strictEqual((await profile.exists())[0], false);
   });

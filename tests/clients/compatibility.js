@@ -35,6 +35,7 @@ function page(bigtable) {
     '<!-- Written by: WRITE_PAGE=1 tests/clients/run build/dev compatibility.js --machines 1 -->',
     'A test checks every row below against a running cluster, and covers every method of these APIs and every field of Datastore\'s.',
     '**Bold text marks a difference from Google\'s service.** Strata also accepts some requests that Google refuses. [Limits](limits.md) lists the limits.',
+    'Each field of a request has its effect, is refused, or is "only stored": Strata then keeps and returns it, and does nothing else with it.',
     '',
     '## Datastore',
     'Strata serves google.datastore.v1, google.datastore.admin.v1, google.longrunning, and these methods of google.firestore.admin.v1.',
@@ -45,9 +46,10 @@ function page(bigtable) {
     ...lines(['Code', 'When', 'Example'], table.errors.map(error => [error.code, cell(error.when), code(error.text)])),
     '',
     '## Bigtable',
-    'Strata serves google.bigtable.v2 and google.bigtable.admin.v2. "Only stored" means that Strata keeps and returns a setting, which has no effect.',
+    'Strata serves google.bigtable.v2 and google.bigtable.admin.v2. The methods of sessions and of memory layers are UNIMPLEMENTED.',
     ...sectionLines(bigtable, 'Methods', methods => methods),
     '',
+    fs.readFileSync(path.join(__dirname, 'compatibility/both.in'), 'utf8'),
   ].join('\n');
 }
 

@@ -305,7 +305,9 @@ static CH_WAITS struct base_status standard_write(struct bak__resources *r,
     ProtobufCMessage *request = request_new(r, create), *wanted, *reply;
     BASE_TRY(decode(r, field->descriptor, resource, &wanted));
     BASE_TRY(standard_get(r, resource->kind, ch_bytes_of(resource->name), &reply));
-    if (reply)
+    /* A default profile that nobody has set gives way to a new one. Any other is ALREADY_EXISTS. */
+    if (reply &&
+        (resource->kind != BAK__KIND(APP_PROFILE) || ch_proto_equal(portable(reply), wanted)))
         return compare(reply, wanted);
     text_set(request, "parent", name.parent);
     text_set(request, base_arena_printf(r->arena, "%s_id", standard->field), name.id);

@@ -101,7 +101,9 @@ static json_t *settings_json(struct cli *cli, const tab_table_schema *table)
         tab_timestamp_step(table) == 1 ? "microseconds" : "milliseconds", "changeStreamSeconds",
         stream_seconds(table) ? json_integer(stream_seconds(table)) : NULL,
         "automatedBackupSeconds",
-        policy && policy->retention_period ? json_integer(policy->retention_period->seconds) : NULL,
+        policy && !policy->disabled && policy->retention_period
+            ? json_integer(policy->retention_period->seconds)
+            : NULL,
         "rowKeyFields", fields, "restoredFrom",
         restore && restore->source_info_case ? cli_str(cli, restore->backup_info->backup) : NULL);
 }

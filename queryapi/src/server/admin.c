@@ -218,8 +218,10 @@ struct base_status qry_admin_list_indexes(struct qry_request *request, void *mes
     uint64_t after = 0;
     if (in->page_size < 0)
         return BAD("The page size must be non-negative.");
-    if (in->filter.len > 0)
-        return base_status_make(BASE_UNIMPLEMENTED, "filters of ListIndexes are not served");
+    const struct ch_list_filter filter = { .text = ch_bytes_of(in->filter),
+                                           .type =
+                                               &google__datastore__admin__v1__index__descriptor };
+    BASE_TRY(ch_list_filter_check(&filter));
     if (in->page_token.len > 0)
         BASE_TRY(parse_id(in->page_token, "a page token", request->arena, &after));
     BASE_TRY(qry_catalog_reload(request, &definitions));
@@ -228,11 +230,14 @@ struct base_status qry_admin_list_indexes(struct qry_request *request, void *mes
     for (size_t i = 0; i < definitions->count; i++) { /* they are sorted by id */
         if (definitions->indexes[i].id <= after)
             continue;
+        admin_index *index = index_message(request, &definitions->indexes[i]);
+        if (!ch_list_filter_matches(&filter, &index->base))
+            continue;
         if (out->n_indexes == most) {
             out->next_page_token = out->indexes[most - 1]->index_id;
             break;
         }
-        out->indexes[out->n_indexes++] = index_message(request, &definitions->indexes[i]);
+        out->indexes[out->n_indexes++] = index;
     }
     qry_definitions_drop(definitions);
     *reply = out;

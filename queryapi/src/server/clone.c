@@ -20,6 +20,8 @@
 #include "worker.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
+#define ENCRYPTION(name) \
+    GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__ENCRYPTION_CONFIG__ENCRYPTION_TYPE_##name
 
 struct base_status qry_clone_translate(struct qry_request *request, const qry_transfer_metadata *in,
                                        qry_operation *operation)
@@ -151,9 +153,17 @@ const struct qry_transfer_kind qry_clones = {
 
 /* ---- the method ---- */
 
-static void wanted_set(struct base_arena *arena, const ADMIN(CloneDatabaseRequest) * in,
+static bool asks_for_encryption(const ADMIN(CloneDatabaseRequest) * in)
+{
+    const ADMIN(Database__EncryptionConfig) *encryption = in->encryption_config;
+    return encryption && encryption->encryption_type_case &&
+           encryption->encryption_type_case != ENCRYPTION(USE_SOURCE_ENCRYPTION);
+}
+
+static void wanted_set(const struct qry_request *request, const ADMIN(CloneDatabaseRequest) * in,
                        ADMIN(Database) * out)
 {
+    struct base_arena *arena = request->arena;
     const ADMIN(Database__EncryptionConfig) *encryption = in->encryption_config;
     google__firestore__admin__v1__database__init(out);
     out->tags = BASE_NEW_ARRAY(arena, ADMIN(Database__TagsEntry) *, in->n_tags);
@@ -163,13 +173,13 @@ static void wanted_set(struct base_arena *arena, const ADMIN(CloneDatabaseReques
         tag->key = in->tags[out->n_tags]->key;
         tag->value = in->tags[out->n_tags]->value;
     }
-    if (!encryption ||
-        encryption->encryption_type_case !=
-            GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__ENCRYPTION_CONFIG__ENCRYPTION_TYPE_CUSTOMER_MANAGED_ENCRYPTION)
+    /* An empty key removes the source's, which no new database of a secured cluster may show. */
+    if (!asks_for_encryption(in) && !request->server->client_keys)
         return;
     out->cmek_config = CH_MESSAGE(arena, ADMIN(Database__CmekConfig),
                                   google__firestore__admin__v1__database__cmek_config);
-    out->cmek_config->kms_key_name = encryption->customer_managed_encryption->kms_key_name;
+    if (encryption && encryption->encryption_type_case == ENCRYPTION(CUSTOMER_MANAGED_ENCRYPTION))
+        out->cmek_config->kms_key_name = encryption->customer_managed_encryption->kms_key_name;
 }
 
 /* The project's deletion may have a timestamp that is ahead of the source's shard. So the first
@@ -228,8 +238,10 @@ struct base_status qry_database_clone(struct qry_request *request, void *message
     struct qry_transfer *t;
     if (in->database_id.len == 0)
         return BAD("The request has no database_id. That of the default database is (default).");
+    if (request->server->client_keys && asks_for_encryption(in))
+        return qry_encryption_refused("encryption_config");
     BASE_TRY(qry_transfer_new(request, &qry_clones, NULL, 0, &t));
-    wanted_set(request->arena, in, &wanted);
+    wanted_set(request, in, &wanted);
     t->checkpoint.settings = ch_data_of(ch_proto_bytes(&t->arena, &wanted.base));
     struct base_status status = begin(request, t, in->pitr_snapshot, (qry_operation **)reply);
     if (!base_failed(status))

@@ -48,6 +48,18 @@ struct listing {
 
 /* ---- what a client states ---- */
 
+struct base_status qry_index_options_check(const admin_index *index)
+{
+    if (index->unique)
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "Unique indexes are not served. Make the value the name of a key.");
+    if (index->density && index->density != INDEX(DENSITY__SPARSE_ALL))
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "Only the density SPARSE_ALL is served. For an entity to be in an "
+                                "index, give it every property, if need be as null.");
+    return BASE_STATUS_OK;
+}
+
 static struct base_status index_check(const admin_index *in)
 {
     if (in->api_scope != INDEX(API_SCOPE__DATASTORE_MODE_API))
@@ -56,8 +68,7 @@ static struct base_status index_check(const admin_index *in)
         in->query_scope != INDEX(QUERY_SCOPE__COLLECTION_RECURSIVE))
         return BAD("An index needs the query_scope COLLECTION_GROUP, or COLLECTION_RECURSIVE for "
                    "ancestor queries.");
-    if (in->unique)
-        return base_status_make(BASE_UNIMPLEMENTED, "Unique indexes are not served.");
+    BASE_TRY(qry_index_options_check(in));
     if (in->n_fields == 0 || in->n_fields > QRY_INDEX_PROPERTIES_MAX)
         return BAD("An index needs 1 to %d fields.", QRY_INDEX_PROPERTIES_MAX);
     for (size_t i = 0; i < in->n_fields; i++) {
@@ -404,8 +415,10 @@ struct base_status qry_firestore_indexes_list(struct qry_request *request, void 
     BASE_TRY(qry_kind_of(in->parent, &kind));
     if (in->page_size < 0)
         return BAD("The page size must be non-negative.");
-    if (in->filter.len > 0)
-        return base_status_make(BASE_UNIMPLEMENTED, "filters of ListIndexes are not served");
+    const struct ch_list_filter filter = { .text = ch_bytes_of(in->filter),
+                                           .type =
+                                               &google__firestore__admin__v1__index__descriptor };
+    BASE_TRY(ch_list_filter_check(&filter));
     BASE_TRY(listing_read(request, &listing));
     qsort(listing.entries, listing.count, sizeof(*listing.entries), by_id);
     out->indexes = BASE_NEW_ARRAY(request->arena, admin_index *, listing.count + 1);
@@ -413,11 +426,14 @@ struct base_status qry_firestore_indexes_list(struct qry_request *request, void 
          entry++) {
         if (base_bytes_cmp(base_bytes_str(entry->id), after) <= 0 || !is_of_kind(entry, kind))
             continue;
+        admin_index *index = entry_message(request, entry);
+        if (!ch_list_filter_matches(&filter, &index->base))
+            continue;
         if (in->page_size > 0 && out->n_indexes == (size_t)in->page_size) {
             out->next_page_token = ch_data_of(after);
             break;
         }
-        out->indexes[out->n_indexes++] = entry_message(request, entry);
+        out->indexes[out->n_indexes++] = index;
         after = base_bytes_str(entry->id);
     }
     return BASE_STATUS_OK;

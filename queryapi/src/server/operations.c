@@ -1,6 +1,9 @@
 /* operations.c: google.longrunning.Operations. See operations.h. */
 #include "operations.h"
 
+#include "google/datastore/admin/v1/datastore_admin.pb-c.h"
+#include "google/firestore/admin/v1/operation.pb-c.h"
+
 #include "lifecycle.h"
 #include "settings.h"
 
@@ -9,6 +12,8 @@ enum { WAIT_MS = 100 /* between two looks */, PAGE_MAX = 1000 };
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation)
 {
+    if (!ch_list_filter_matches(&list->filter, &operation->base))
+        return;
     BASE_GROW(arena, list->all, list->count);
     list->all[list->count++] = operation;
 }
@@ -69,6 +74,22 @@ struct base_status qry_operation_wait(struct qry_request *request, void *message
     }
 }
 
+/* The metadata and the responses of the operations that are listed. */
+static const ProtobufCMessageDescriptor *const listed_types[] = {
+    &google__datastore__admin__v1__export_entities_metadata__descriptor,
+    &google__datastore__admin__v1__export_entities_response__descriptor,
+    &google__datastore__admin__v1__import_entities_metadata__descriptor,
+    &google__datastore__admin__v1__index_operation_metadata__descriptor,
+    &google__firestore__admin__v1__bulk_delete_documents_metadata__descriptor,
+    &google__firestore__admin__v1__clone_database_metadata__descriptor,
+    &google__firestore__admin__v1__database__descriptor,
+    &google__firestore__admin__v1__export_documents_metadata__descriptor,
+    &google__firestore__admin__v1__export_documents_response__descriptor,
+    &google__firestore__admin__v1__import_documents_metadata__descriptor,
+    &google__firestore__admin__v1__index_operation_metadata__descriptor,
+    NULL
+};
+
 /* The first page also has the work on indexes. */
 struct base_status qry_operation_list(struct qry_request *request, void *message, void **reply)
 {
@@ -78,8 +99,12 @@ struct base_status qry_operation_list(struct qry_request *request, void *message
                    google__longrunning__list_operations_response);
     struct qry_operation_list list = {
         .after = base_bytes_cstr(request->arena, ch_bytes_of(in->page_token)),
-        .most = in->page_size > 0 && in->page_size < PAGE_MAX ? (size_t)in->page_size : PAGE_MAX
+        .most = in->page_size > 0 && in->page_size < PAGE_MAX ? (size_t)in->page_size : PAGE_MAX,
+        .filter = { .text = ch_bytes_of(in->filter),
+                    .type = &google__longrunning__operation__descriptor,
+                    .any_types = listed_types }
     };
+    BASE_TRY(ch_list_filter_check(&list.filter));
     if (in->page_token.len == 0)
         BASE_TRY(qry_names_database(in->name) ? qry_firestore_index_operations(request, &list)
                                               : qry_index_operations(request, &list));

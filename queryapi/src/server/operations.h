@@ -5,6 +5,7 @@
 #ifndef QUERYAPI_OPERATIONS_H
 #define QUERYAPI_OPERATIONS_H
 
+#include "chassis/list_filter.h"
 #include "google/longrunning/operations.strata.h"
 #include "request/server.h"
 #include "run/records.h"
@@ -15,7 +16,9 @@ struct qry_operation_list {
     const char *after; /* only exports and imports with greater ids; "": all */
     size_t most;       /* of those */
     const char *next;  /* with which `after` to go on; NULL: that was the last */
+    struct ch_list_filter filter;
 };
+/* Adds it if the filter lets it pass. */
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation);
 

@@ -350,7 +350,10 @@ struct base_status qry_databases_list(struct qry_request *request, void *message
     databases *out =
         CH_MESSAGE(arena, databases, google__firestore__admin__v1__list_databases_response);
     struct txn_listing found;
-    (void)message; /* its parent is the request's scope */
+    if (((const ADMIN(ListDatabasesRequest) *)message)->show_deleted)
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "Deleted databases are not listed. Leave out show_deleted. The "
+                                "audit log names them.");
     BASE_TRY(add_database(request, project, out));
     BASE_TRY(txn_databases_named(request->server->txn, project, SIZE_MAX, request->deadline, arena,
                                  &found));
@@ -364,7 +367,37 @@ struct base_status qry_databases_list(struct qry_request *request, void *message
 struct wanted_database {
     const ADMIN(Database) * database;
     bool meant[SETTABLE];
+    bool strict; /* On a secured cluster, it cannot get a key or an API that it does not have. */
 };
+
+struct base_status qry_encryption_refused(const char *field)
+{
+    return base_status_make(BASE_UNIMPLEMENTED,
+                            "Strata does not encrypt its files, so it takes no %s. Leave it out, "
+                            "and run Strata on encrypted disks, as with LUKS.",
+                            field);
+}
+
+static struct base_bytes key_of(const ADMIN(Database) * database)
+{
+    return database->cmek_config ? ch_bytes_of(database->cmek_config->kms_key_name)
+                                 : BASE_BYTES_EMPTY;
+}
+
+/* An update may repeat what is stored, because tools send back what they have read. */
+static struct base_status promises_check(const ADMIN(Database) * before,
+                                         const ADMIN(Database) * after)
+{
+    if (key_of(after).len && !base_bytes_eq(key_of(after), key_of(before)))
+        return qry_encryption_refused("cmek_config");
+    if (after->mongodb_compatible_data_access_mode != before->mongodb_compatible_data_access_mode &&
+        after->mongodb_compatible_data_access_mode ==
+            DATABASE(DATA_ACCESS_MODE__DATA_ACCESS_MODE_ENABLED))
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "MongoDB's API is not served. Leave out "
+                                "mongodb_compatible_data_access_mode, and use Datastore's API.");
+    return BASE_STATUS_OK;
+}
 
 static struct base_status set_database(qry_settings *settings, const void *arg,
                                        struct base_arena *arena)
@@ -375,10 +408,15 @@ static struct base_status set_database(qry_settings *settings, const void *arg,
     if (etag.len > 0 && !base_bytes_eq_str(etag, etag_of(settings, arena)))
         return base_status_make(BASE_ABORTED, "The database has changed since its etag was read.");
     BASE_TRY(kept_read(settings, arena, &kept));
+    const ADMIN(Database) before = *kept;
     for (size_t i = 0; i < SETTABLE; i++)
         if (wanted->meant[i])
             BASE_TRY(ch_proto_set_path(&kept->base, &wanted->database->base,
                                        base_bytes_str(settable[i]), arena));
+    if (wanted->strict)
+        BASE_TRY(promises_check(&before, kept));
+    if (!key_of(kept).len)
+        kept->cmek_config = NULL;
     if (wanted->meant[0])
         settings->pessimistic = kept->concurrency_mode == MODE(PESSIMISTIC);
     settings->kept = ch_data_of(ch_proto_bytes(arena, &kept->base));
@@ -402,7 +440,8 @@ struct base_status qry_settings_merge(struct base_bytes *row, const ADMIN(Databa
 struct base_status qry_database_configure(struct qry_request *request,
                                           const ADMIN(Database) * database, const field_mask *mask)
 {
-    struct wanted_database wanted = { database };
+    struct wanted_database wanted = { .database = database,
+                                      .strict = request->server->client_keys };
     int mode = (int)database->concurrency_mode,
         recovery = (int)database->point_in_time_recovery_enablement;
     BASE_TRY(mask_check(&database->base, mask, request->arena));
@@ -653,6 +692,8 @@ struct base_status qry_field_update(struct qry_request *request, void *message, 
         is_meant(&in->field->base, in->update_mask, "index_config", request->arena);
     if (in->field->index_config && !in->field->index_config->uses_ancestor_config)
         wanted.indexes = in->field->index_config;
+    for (size_t i = 0; wanted.sets_indexes && wanted.indexes && i < wanted.indexes->n_indexes; i++)
+        BASE_TRY(qry_index_options_check(wanted.indexes->indexes[i]));
     const ADMIN(Field__TtlConfig) *config = wanted.sets_ttl ? in->field->ttl_config : NULL;
     wanted.expires = config;
     if (config && is_wildcard(&wanted.field))
@@ -672,22 +713,6 @@ struct base_status qry_field_update(struct qry_request *request, void *message, 
     return BASE_STATUS_OK;
 }
 
-/* Which fields a filter asks for: those with a time to live, with an index_config, or both. */
-static struct base_status read_filter(struct base_bytes filter, bool *ttls, bool *indexes)
-{
-    struct base_bytes before, rest;
-    *ttls = filter.len == 0 || qry_cut(filter, LIT("ttlConfig:*"), false, &before, &rest) ||
-            qry_cut(filter, LIT("ttl_config:*"), false, &before, &rest);
-    *indexes = filter.len == 0 || qry_cut(filter, LIT("indexConfig"), false, &before, &rest) ||
-               qry_cut(filter, LIT("index_config"), false, &before, &rest);
-    if (*ttls || *indexes)
-        return BASE_STATUS_OK;
-    return base_status_make(BASE_UNIMPLEMENTED,
-                            "The filter \"%.*s\" is not served: use ttlConfig:* or "
-                            "indexConfig.usesAncestorConfig:false",
-                            BASE_FMT(filter));
-}
-
 static int by_name(const void *a, const void *b)
 {
     return base_bytes_cmp(ch_bytes_of((*(ADMIN(Field) *const *)a)->name),
@@ -702,24 +727,26 @@ struct base_status qry_fields_list(struct qry_request *request, void *message, v
                                                 google__firestore__admin__v1__list_fields_response);
     struct base_bytes kind;
     const qry_settings *settings;
-    bool ttls, indexes;
+    const struct ch_list_filter filter = { .text = ch_bytes_of(in->filter),
+                                           .type =
+                                               &google__firestore__admin__v1__field__descriptor };
     BASE_TRY(qry_kind_of(in->parent, &kind));
     bool all = base_bytes_eq_str(kind, "-") || base_bytes_eq_str(kind, "__default__");
-    BASE_TRY(read_filter(ch_bytes_of(in->filter), &ttls, &indexes));
+    BASE_TRY(ch_list_filter_check(&filter));
     BASE_TRY(read_settings(request, &settings));
-    size_t expiring = ttls ? settings->n_times_to_live : 0,
-           count = expiring + (indexes ? settings->n_field_indexes : 0);
+    size_t expiring = settings->n_times_to_live, count = expiring + settings->n_field_indexes;
     out->fields = BASE_NEW_ARRAY(request->arena, ADMIN(Field) *, count + 1);
     for (size_t i = 0; i < count; i++) {
         const time_to_live *policy = i < expiring ? settings->times_to_live[i] : NULL;
         const field_indexes *own = policy ? NULL : settings->field_indexes[i - expiring];
         struct field_of field = { ch_bytes_of(policy ? policy->kind : own->kind),
                                   ch_bytes_of(policy ? policy->property : own->property) };
-        if ((!all && !base_bytes_eq(field.kind, kind)) || (own && ttls && find(settings, &field)))
+        if ((!all && !base_bytes_eq(field.kind, kind)) || (own && find(settings, &field)))
             continue;
-        out->fields[out->n_fields] = field_message(request, &field, settings);
-        out->n_fields += base_bytes_cmp(ch_bytes_of(out->fields[out->n_fields]->name),
-                                        ch_bytes_of(in->page_token)) > 0;
+        ADMIN(Field) *shown = field_message(request, &field, settings);
+        if (base_bytes_cmp(ch_bytes_of(shown->name), ch_bytes_of(in->page_token)) > 0 &&
+            ch_list_filter_matches(&filter, &shown->base))
+            out->fields[out->n_fields++] = shown;
     }
     qsort(out->fields, out->n_fields, sizeof(*out->fields), by_name);
     if (in->page_size > 0 && out->n_fields > (size_t)in->page_size) {

@@ -4,6 +4,7 @@
 #define QUERYAPI_SETTINGS_H
 
 #include "google/firestore/admin/v1/database.pb-c.h"
+#include "google/firestore/admin/v1/index.pb-c.h"
 #include "google/protobuf/field_mask.pb-c.h"
 #include "operations.h"
 
@@ -38,6 +39,12 @@ struct base_status qry_database_configure(
 struct base_status qry_settings_merge(struct base_bytes *row,
                                       const Google__Firestore__Admin__V1__Database *wanted,
                                       struct base_arena *arena) BASE_MUST_CHECK;
+
+/* The error for a request that asks for encryption in this field. */
+struct base_status qry_encryption_refused(const char *field) BASE_MUST_CHECK;
+/* UNIMPLEMENTED: the index has an option that would change what writes or queries do. */
+struct base_status qry_index_options_check(const Google__Firestore__Admin__V1__Index *index)
+    BASE_MUST_CHECK;
 
 /* The request's database with all its settings, also if it was deleted. */
 struct base_status qry_database_describe(struct qry_request *request,

@@ -418,13 +418,15 @@ struct base_status qry_transfer_operations(struct qry_request *request,
                                     page.read_at, &operation));
             if (!is_of_database(request, operation))
                 continue;
+            BASE_TRY(qry_transfer_translate(request, operation));
+            if (!ch_list_filter_matches(&list->filter, &operation->base))
+                continue;
             if (count++ == list->most || bytes > LIST_BYTES) {
                 const char *name =
                     base_bytes_cstr(request->arena, ch_bytes_of(list->all[list->count - 1]->name));
                 list->next = strrchr(name, '/') + 1;
                 return BASE_STATUS_OK;
             }
-            BASE_TRY(qry_transfer_translate(request, operation));
             qry_operation_add(request->arena, list, operation);
             bytes += page.rows[i].value.len;
         }

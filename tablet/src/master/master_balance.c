@@ -302,9 +302,11 @@ struct base_status tab_list_hot_tablets(struct tab_admin *admin, const void *mes
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListHotTabletsResponse,
                    google__bigtable__admin__v2__list_hot_tablets_response);
     int64_t now_s = tab_admin_now(admin)->seconds;
-    if ((request->start_time && request->start_time->seconds > now_s) ||
-        (request->end_time && request->end_time->seconds < now_s - 2 * TAB_PASS_S))
-        return BASE_STATUS_OK; /* no history is kept */
+    if (request->end_time && request->end_time->seconds < now_s - 2 * TAB_PASS_S)
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "Only the present hot tablets are known. Leave out end_time");
+    if (request->start_time && request->start_time->seconds > now_s)
+        return BASE_STATUS_OK;
     find_hot(admin, cluster, prefix, list);
     qsort(list->hot_tablets, list->n_hot_tablets, sizeof(*list->hot_tablets), hottest_first);
     return cut_page(request, list, admin->arena);

@@ -40,6 +40,10 @@ const char *tab_metadata_probe(void *metadata, ch_time deadline) CH_WAITS;
 
 /* Metadata of a MoveTablet call that comes from a retiring server, and not from an operator. */
 #define TAB_RETIRING_KEY "strata-retiring"
+/* The header of an admin call that a client of a secured cluster has made. The master then refuses
+ * a protection that Strata does not give. A local cluster accepts it, so that production's files
+ * work there, and so does a restore, which must bring back whatever was stored. */
+#define TAB_STRICT_KEY "strata-strict"
 
 /* ---- where a row is ---- */
 struct tab_location {

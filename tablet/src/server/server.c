@@ -334,6 +334,7 @@ static struct base_status server_start(const struct ch_service_start *start, voi
     tab_register_mviews(server);
     ch_server_set_probe(server->rpc, tab_metadata_probe, server->store.metadata);
     ch_server_reserve(server->rpc, TAB_OWN_INSTANCE);
+    server->client_keys = start->common->client_keys;
     tab_register_served_by(server, start->common->zone);
     tab_register_internal(server);
     tab_register_statistics(server);

@@ -54,6 +54,7 @@ struct tab_server {
     struct ch_gate gate;                  /* upkeep */
     struct ch_name_watch *master_watch;
     struct tab_forwarded *forwarded;
+    bool client_keys;                 /* The cluster is secured. */
     bool serving, retiring, stopping; /* retiring: takes no tablets any more */
     struct ch_gauge *tablets_served, *change_streams;
     LIST_HEAD(, tab_change_reader) change_readers; /* the clients' calls of ReadChangeStream */
@@ -141,10 +142,10 @@ void tab_register_queries(struct tab_server *server); /* its SQL */
 void tab_register_served_by(struct tab_server *server, const char *zone);
 void tab_register_internal(struct tab_server *server);  /* strata.tablet.v1.Tabletserver */
 void tab_register_forwarded(struct tab_server *server); /* admin: to the master */
-/* Calls an admin method at the master that leads. */
+/* Calls an admin method at the master that leads. `from_front`: a client has asked for it. */
 struct base_status tab_forward(struct tab_server *server, const struct ch_method *method,
-                               const void *request, ch_time deadline, struct base_arena *arena,
-                               void **reply) CH_WAITS BASE_MUST_CHECK;
+                               const void *request, bool from_front, ch_time deadline,
+                               struct base_arena *arena, void **reply) CH_WAITS BASE_MUST_CHECK;
 struct ch_http_handler tab_rest_handler(void *server); /* the admin methods, by REST */
 extern const struct ch_rest_api tab_rest_api;          /* the routes of that handler */
 ch_unary_fn tab_on_mutate_row, tab_on_check_and_mutate, tab_on_read_modify_write, tab_on_read_row,

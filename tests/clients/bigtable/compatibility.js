@@ -53,7 +53,7 @@ const sections = {
       await call('CreateTable', { parent: `${project}/instances/unknown`, table_id: 't' });
     }, 'needs the instance first'],
     ['CreateCluster UpdateCluster PartialUpdateCluster GetCluster ListClusters DeleteCluster',
-      'Bigtable clusters are only stored. The same tablets serve all of them.', async () => {
+      'Bigtable clusters are only stored. The same tablets serve all of them, so a secured cluster [refuses](#protections-that-strata-does-not-give) a second one, and a KMS key.', async () => {
       const { name } = await operate('CreateCluster', { parent: instance, cluster_id: 'cluster-b', cluster: nodes });
       same((await operate('UpdateCluster', { name, serve_nodes: 2 })).serve_nodes, 2);
       await operate('PartialUpdateCluster', { cluster: { name, serve_nodes: 3 }, ...mask('serve_nodes') });
@@ -61,12 +61,24 @@ const sections = {
       await deletes('Cluster', name);
     }, 'gives each its own nodes and copy of the data'],
     ['CreateAppProfile UpdateAppProfile GetAppProfile ListAppProfiles DeleteAppProfile',
-      'App profiles are only stored.', async () => {
+      'App profiles are only stored, because there is one copy of the data to route to. A request may name any profile, and all have the same priority. A secured cluster [refuses](#protections-that-strata-does-not-give) Data Boost.', async () => {
       const { name } = await call('CreateAppProfile', { parent: instance, app_profile_id: 'web', app_profile: { multi_cluster_routing_use_any: {} } });
       await operate('UpdateAppProfile', { app_profile: { name, description: 'new' }, ...mask('description') });
-      same((await call('ListAppProfiles', { parent: instance })).app_profiles.map(one => one.description), ['new']);
+      same((await call('ListAppProfiles', { parent: instance })).app_profiles.map(one => one.description), [undefined, 'new']);
       await deletes('AppProfile', name);
     }, 'routes requests by them'],
+    ['GetAppProfile ListAppProfiles', 'Every instance has the app profile `default`, which routes to its first cluster and allows single-row transactions. It can be updated or created, and deleting it only undoes that.', async () => {
+      const name = `${instance}/appProfiles/default`, routing = async of => (await call('GetAppProfile', { name: `${of}/appProfiles/default` })).single_cluster_routing;
+      const listed = async parent => (await call('ListAppProfiles', { parent })).app_profiles.map(one => [one.name, one.description]);
+      same(await routing(instance), { cluster_id: 'cluster-a', allow_transactional_writes: true });
+      same([(await routing(`${project}/instances/unknown`)).cluster_id], ids((await call('ListClusters', { parent: `${project}/instances/unknown` })).clusters));
+      for (const missing of ['empty', '-']) await refuses(5, null, () => routing(`${project}/instances/${missing}`));
+      await refuses(9, /cannot be deleted/, () => call('DeleteAppProfile', { name }));
+      await operate('UpdateAppProfile', { app_profile: { ...await call('GetAppProfile', { name }), description: 'mine' }, ...mask('description') });
+      for (const parent of [instance, `${project}/instances/-`]) same(await listed(parent), [[name, 'mine']]);
+      await call('DeleteAppProfile', { name });
+      for (const parent of [instance, `${project}/instances/-`]) same(await listed(parent), [[name, undefined]]);
+    }],
     ['REST', 'All admin methods are also served by REST, at Google\'s URLs.', async () => {
       const { name } = await rest('POST', `${instance}/appProfiles?appProfileId=rest&ignoreWarnings=true`, { multiClusterRoutingUseAny: {} });
       const updated = await rest('PATCH', `${name}?updateMask=description,multiClusterRoutingUseAny`, { description: 'new', multiClusterRoutingUseAny: {} });
@@ -91,7 +103,10 @@ const sections = {
       same((await call('GetOperation', { name })).done, true);
       await deletes('LogicalView', response.name);
     }, 'lists operations'],
-    ['ListHotTablets', 'Lists the instance\'s busiest tablets.', async () => same((await call('ListHotTablets', { parent: 'projects/clusters/instances/compat/clusters/c' })).hot_tablets, [])],
+    ['ListHotTablets', 'Lists the tablets that are busiest now. An `end_time` in the past is UNIMPLEMENTED.', async () => {
+      same((await call('ListHotTablets', { parent: 'projects/clusters/instances/compat/clusters/c' })).hot_tablets, []);
+      await refuses(12, /end_time/, () => call('ListHotTablets', { parent: cluster, end_time: inDays(-1) }));
+    }, 'keeps them for 14 days'],
     ['CreateLogicalView UpdateLogicalView GetLogicalView ListLogicalViews DeleteLogicalView',
       '[Logical views](../guide/sql.md#logical-views) are checked when they are written, and have an etag and deletion protection.', async () => {
       const { name, etag } = await operate('CreateLogicalView', { parent: instance, logical_view_id: 'one', logical_view: { query: 'SELECT 1 AS n' } });
@@ -133,16 +148,18 @@ const sections = {
     ['GenerateConsistencyToken CheckConsistency',
       'A table is consistent at once.', async () => assert((await call('CheckConsistency', { name: table, ...await call('GenerateConsistencyToken', { name: table }) })).consistent)],
     ['SetIamPolicy GetIamPolicy TestIamPermissions',
-      'IAM policies are only stored. [Credentials](../operate/security.md) decide who may call.', async () => {
+      'IAM policies are only stored. At Google they only add rights, and here [credentials](../operate/security.md) decide who may call. TestIamPermissions returns all that it is asked about.', async () => {
       const permissions = ['bigtable.tables.get'], bindings = [{ role: 'roles/bigtable.reader', members: ['user:a@example.com'] }];
       for (const [service, resource] of [['BigtableInstanceAdmin', instance], ['BigtableTableAdmin', table]]) {
         await call(`${service}.SetIamPolicy`, { resource, policy: { bindings } });
-        same((await call(`${service}.GetIamPolicy`, { resource })).bindings, bindings);
+        await call(`${service}.SetIamPolicy`, { resource, policy: { audit_configs: [{ service: 'allServices' }] }, ...mask('audit_configs') });
+        const policy = await call(`${service}.GetIamPolicy`, { resource });
+        same([policy.bindings, policy.audit_configs.length], [bindings, 1]);
         same(await call(`${service}.TestIamPermissions`, { resource, permissions }), { permissions });
       }
     }, 'enforces the policies'],
     ['PartialUpdateInstance UpdateTable GetTable',
-      'An edition, tiered storage and a cluster\'s KMS key are only stored. Files are not encrypted, so no `encryption_info` is given.', async () => {
+      'An edition, a storage type and tiered storage are only stored. Files are not encrypted, so no `encryption_info` is given.', async () => {
       const tiers = days => ({ tiered_storage_config: { infrequent_access: { include_if_older_than: { seconds: String(days * 86400) } } } });
       await operate('PartialUpdateInstance', { instance: { name: instance, edition: 'ENTERPRISE_PLUS' }, ...mask('edition') });
       same((await call('GetInstance', { name: instance })).edition, 'ENTERPRISE_PLUS');
@@ -269,14 +286,14 @@ const sections = {
       await deletes('AuthorizedView', name);
     }],
     ['GenerateInitialChangeStreamPartitions ReadChangeStream',
-      "A table's [change stream](../guide/bigtable.md#change-streams) returns its writes, with one partition for each tablet.", async () => {
+      "A table's [change stream](../guide/bigtable.md#change-streams) returns its writes, with one partition for each tablet. A change names the instance's first cluster.", async () => {
       const { name: table_name } = await create('watched', { change_stream_config: { retention_period: { seconds: 86400 } } });
       const time = ms => ({ seconds: Math.floor(ms / 1000), nanos: ms % 1000 * 1e6 }), start = Date.now() + 1;
       const [{ partition }] = await call('GenerateInitialChangeStreamPartitions', { table_name });
       while (Date.now() <= start);
       await write('k', set('x', 'v'), { table_name });
       const records = await call('ReadChangeStream', { table_name, partition, start_time: time(start), end_time: time(Date.now() + 1) });
-      same(records.filter(record => record.data_change).map(record => record.data_change.row_key), [B('k')]);
+      same(records.flatMap(({ data_change: change }) => (change ? [change.row_key, change.source_cluster_id] : [])), [B('k'), 'cluster-a']);
       await operate('UpdateTable', { table: { name: table_name }, ...mask('change_stream_config') });
     }],
   ],
@@ -338,7 +355,7 @@ const sections = {
   ],
   'Backups and deletion': [
     ['CreateBackup UpdateBackup CopyBackup GetBackup ListBackups DeleteBackup RestoreTable',
-      'A backup links the table\'s files. It can be copied, and restored as a new table without garbage collection rules.', async () => {
+      'A backup links the table\'s files. It can be copied, and restored as a new table without garbage collection rules. A secured cluster [refuses](#protections-that-strata-does-not-give) a copy to another location.', async () => {
       await call('ModifyColumnFamilies', { name: table, modifications: [{ id: 'old', create: { gc_rule: { max_age: { seconds: 60 } } } }] });
       const { name } = await operate('CreateBackup', { parent: cluster, backup_id: 'first', backup: { source_table: table, expire_time: inDays(1) } }), expire_time = inDays(2);
       same((await call('UpdateBackup', { backup: { name, expire_time }, ...mask('expire_time') })).expire_time, expire_time);
@@ -348,10 +365,19 @@ const sections = {
       await operate('RestoreTable', { parent: instance, table_id: 'restored', backup: copy.name });
       same(await read({ table_name: tableOf('restored') }), 'a=1 b=2 c=3');
       same((await call('GetTable', { name: tableOf('restored') })).column_families.old.gc_rule?.max_age, undefined);
-      await deletes('Backup', copy.name);
+    }],
+    ['RestoreTable ListBackups', 'RestoreTable sets the deletion protection and the backup policy that its mask names. ListBackups takes a [filter](#filters-of-lists).', async () => {
+      const [{ name: backup }] = (await call('ListBackups', { parent: cluster, filter: 'name:SECOND' })).backups;
+      const request = { parent: instance, table_id: 'protected', backup, table: { deletion_protection: true } };
+      for (const paths of [[], ['*'], ['deletion_protection', 'change_stream_config']]) await refuses(3, /update_mask/, () => call('RestoreTable', { ...request, ...mask(...paths) }));
+      const { name } = await operate('RestoreTable', { ...request, ...mask('deletion_protection', 'restore_info') });
+      await refuses(9, /protect/, () => call('DeleteTable', { name }));
+      await operate('UpdateTable', { table: { name }, ...mask('deletion_protection') });
+      await deletes('Backup', backup);
     }],
     ['SnapshotTable GetSnapshot ListSnapshots DeleteSnapshot CreateTableFromSnapshot',
       'The snapshot methods are an older API for the same backups.', async () => {
+      await refuses(3, /7 days/, () => call('SnapshotTable', { name: table, cluster, snapshot_id: 'old', ttl: { seconds: 8 * 86400 } }));
       const { name } = await operate('SnapshotTable', { name: table, cluster, snapshot_id: 'old' });
       same(ids((await call('ListSnapshots', { parent: cluster })).snapshots), ['old']);
       await call('DropRowRange', { name: table, delete_all_data_from_table: true });
@@ -359,7 +385,7 @@ const sections = {
       same([await read(), await read({ table_name: tableOf('again') })], ['', 'a=1 b=2 c=3']);
       await deletes('Snapshot', name);
     }],
-    ['CreateTable UpdateTable', 'A backup policy makes a daily backup in one Bigtable cluster of the instance.', async () => {
+    ['CreateTable UpdateTable', 'A backup policy makes a daily backup in one Bigtable cluster of the instance, unless it is `disabled`. Hot and standard backups restore at the same speed.', async () => {
       const policy = (days, hours) => ({ automated_backup_policy: { retention_period: { seconds: String(days * 86400) }, frequency: { seconds: String(hours * 3600) }, locations: [] } });
       for (const bad of [policy(2, 24), policy(91, 24), policy(3, 12)]) await refuses(3, /automated_backup_policy/, () => create('daily', bad));
       const { name } = await create('daily', policy(3, 24));

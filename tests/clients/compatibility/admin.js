@@ -40,7 +40,12 @@ row('DatastoreAdmin.ListIndexes ListIndexesRequest.page_size ListIndexesRequest.
   }
   assert.deepStrictEqual(paged, all);
 });
-row('ListIndexesRequest.filter', 'Refused as UNIMPLEMENTED.', () => refused('UNIMPLEMENTED', 'filters of ListIndexes are not served', 'ListIndexes', { filter: 'state=READY' }), 'filters');
+row('ListIndexesRequest.filter', 'A [filter](#filters-of-lists), such as `kind=Task AND state=READY`.', async () => {
+  const first = await call('ListIndexes', { filter: 'kind=Listed state=READY', page_size: 1 });
+  const last = await call('ListIndexes', { filter: 'kind=Listed state=READY', page_size: 1, page_token: first.next_page_token });
+  assert.deepStrictEqual([first, last].map(page => [page.indexes[0].properties[0].name, !page.next_page_token]), [['a', false], ['b', true]]);
+  await refused('INVALID_ARGUMENT', 'a known field', 'ListIndexes', { project_id: 'nothing-here', filter: 'colour=red' });
+});
 row('DatastoreAdmin.DeleteIndex DeleteIndexRequest.index_id', 'Queries stop using the index at once. Entries are removed in the background.', async () => {
   const made = await create('Gone', 'a', 'b');
   await wait(made);
@@ -87,9 +92,20 @@ row('Operations.ListOperations ListOperationsRequest.name ListOperationsResponse
   const second = await call('ListOperations', { name: `projects/${PROJECT}`, page_size: 1, page_token: first.next_page_token });
   assert.notStrictEqual(second.operations[0].name, first.operations[0].name);
 }, 'also lists finished index operations');
-row('ListOperationsRequest.filter ListOperationsRequest.return_partial_success', 'Ignored.', async () => {
-  await call('ListOperations', { name: 'projects/nothing-here', filter: 'x', return_partial_success: true });
-}, 'filters');
+row('ListOperationsRequest.filter', 'A [filter](#filters-of-lists), such as `done=false` or `metadata.common.labels.run=daily`.', async () => {
+  const list = async (filter, more) => call('ListOperations', { name: `projects/${PROJECT}`, filter, ...more });
+  const { name } = await wait(await call('ExportEntities', { output_url_prefix: 'gs://b/daily', entity_filter: { kinds: ['Sought'] }, labels: { run: 'daily' } }));
+  await wait(await call('ExportEntities', { output_url_prefix: 'gs://b/weekly', entity_filter: { kinds: ['Nothing'] }, labels: { run: 'weekly' } }));
+  for (const filter of ['metadata.common.labels.run=daily', 'done=true AND metadata.entity_filter.kind=Sought AND metadata.common.operation_type=export_entities']) {
+    const page = await list(filter, { page_size: 1 });
+    assert.deepStrictEqual([page.operations.map(one => one.name), page.next_page_token], [[name], undefined]);
+  }
+  assert.strictEqual((await list('done=false')).operations, undefined);
+  await refused('INVALID_ARGUMENT', 'a known field', 'ListOperations', { name: 'projects/nothing-here', filter: 'metadata.comon.state=FAILED' });
+});
+row('ListOperationsRequest.return_partial_success', 'The list is complete, or the call fails.', async () => {
+  await call('ListOperations', { name: 'projects/nothing-here', return_partial_success: true });
+});
 row('Operations.CancelOperation CancelOperationRequest.name', 'Cancels a running export, import or bulk delete. For an index it is UNIMPLEMENTED: delete the index instead.', async () => {
   await refused('UNIMPLEMENTED', 'Only exports and imports can be cancelled', 'CancelOperation', { name: `projects/${PROJECT}/operations/create-index-1` });
   const done = await wait(await call('ExportEntities', { output_url_prefix: 'gs://b/cancelled', entity_filter: { kinds: ['Nothing'] } }));
@@ -167,10 +183,11 @@ row('Database.point_in_time_recovery_enablement Database.version_retention_perio
   }
   await refused('INVALID_ARGUMENT', 'is none of', 'UpdateDatabase', update(0));
 });
-row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesRequest.show_deleted ListDatabasesResponse.databases', 'Lists the default database and those with entities or settings, unordered.', async () => {
-  const { databases } = await call('ListDatabases', { parent: `projects/${PROJECT}`, show_deleted: true });
+row('FirestoreAdmin.ListDatabases ListDatabasesRequest.parent ListDatabasesRequest.show_deleted ListDatabasesResponse.databases', 'Lists the default database and those with entities or settings, unordered. `show_deleted` is UNIMPLEMENTED.', async () => {
+  const { databases } = await call('ListDatabases', { parent: `projects/${PROJECT}` });
   assert(databases.some(database => database.name === DATABASE));
-});
+  await refused('UNIMPLEMENTED', 'audit log', 'ListDatabases', { parent: `projects/${PROJECT}`, show_deleted: true });
+}, 'lists deleted databases');
 const FIELD = `${DATABASE}/collectionGroups/Expiring/fields/until`;
 row('FirestoreAdmin.GetField GetFieldRequest.name FirestoreAdmin.UpdateField UpdateFieldRequest.field UpdateFieldRequest.update_mask Field.name Field.ttl_config Field.TtlConfig.state Field.TtlConfig.expiration_offset FieldOperationMetadata.field FieldOperationMetadata.state FieldOperationMetadata.ttl_config_delta FieldOperationMetadata.TtlConfigDelta.change_type FieldOperationMetadata.TtlConfigDelta.expiration_offset', 'With `ttl_config`, entities are deleted by a search that runs every 5 minutes, after the property\'s timestamp plus the offset. With an unindexed property it may take an hour.', async () => {
   const set = ttl_config => call('UpdateField', { field: { name: FIELD, ttl_config }, update_mask: { paths: ['ttl_config'] } });
@@ -179,10 +196,11 @@ row('FirestoreAdmin.GetField GetFieldRequest.name FirestoreAdmin.UpdateField Upd
   const { ttl_config: config } = await call('GetField', { name: FIELD });
   assert.deepStrictEqual([config.state, config.expiration_offset.seconds], ['ACTIVE', '3600']);
 }, 'deletes them within a day');
-row('FirestoreAdmin.ListFields ListFieldsRequest.parent ListFieldsRequest.filter ListFieldsRequest.page_size ListFieldsRequest.page_token ListFieldsResponse.fields ListFieldsResponse.next_page_token', 'Lists the properties with a time to live or an `index_config`. The kind `-` means all kinds.', async () => {
+row('FirestoreAdmin.ListFields ListFieldsRequest.parent ListFieldsRequest.filter ListFieldsRequest.page_size ListFieldsRequest.page_token ListFieldsResponse.fields ListFieldsResponse.next_page_token', 'Lists the properties with a time to live or an `index_config` that pass the [filter](#filters-of-lists). The kind `-` means all kinds.', async () => {
   const of = more => call('ListFields', { parent: `${DATABASE}/collectionGroups/-`, filter: 'ttlConfig:*', ...more });
   await call('UpdateField', { field: { name: `${DATABASE}/collectionGroups/Other/fields/until`, ttl_config: {} }, update_mask: { paths: ['ttl_config'] } });
   assert.strictEqual((await of()).fields.length, 2);
+  for (const filter of ['NOT ttlConfig:*', 'indexConfig.usesAncestorConfig:false']) assert.strictEqual((await of({ filter })).fields, undefined);
   const first = await of({ page_size: 1 });
   assert.strictEqual((await of({ page_size: 1, page_token: first.next_page_token })).fields.length, 1);
   for (const name of [FIELD, `${DATABASE}/collectionGroups/Other/fields/until`]) await call('UpdateField', { field: { name }, update_mask: { paths: ['ttl_config'] } });

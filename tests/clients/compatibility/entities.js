@@ -11,7 +11,7 @@ row('project_id', 'Required: letters, digits, dots, hyphens and underscores. A p
     await refused('INVALID_ARGUMENT', 'project_id is empty', method, { project_id: '' });
   assert.strictEqual((await lookup(key('K', 'a'), { project_id: 'never-seen' })).missing.length, 1);
 }, 'answers PERMISSION_DENIED or NOT_FOUND for an unknown name');
-row('request_options RequestOptions.request_tags', 'Ignored.', async () => {
+row('request_options RequestOptions.request_tags', 'Accepted. Tags only label requests in Google\'s monitoring, and Strata does not keep them.', async () => {
   const request_options = { request_tags: ['tag'] };
   for (const method of methods) await refused('INVALID_ARGUMENT', 'project_id is empty', method, { project_id: '', request_options });
   assert.strictEqual((await lookup(key('K', 'never'), { request_options })).missing.length, 1);

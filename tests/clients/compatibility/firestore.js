@@ -1,4 +1,4 @@
-// firestore.js: what google.firestore.admin.v1 has beyond admin.js: indexes, exports and imports of any database, and settings without an effect.
+// firestore.js: what google.firestore.admin.v1 has beyond admin.js: indexes, exports and imports of any database, and settings that are only stored.
 const { PROJECT, assert, call, commit, int, key, kind, lookup, names, prop, refused, row, section, unpack, upsert } = require('./api');
 
 const same = assert.deepStrictEqual;
@@ -17,14 +17,14 @@ row([of('FirestoreAdmin', 'CreateIndex GetIndex ListIndexes DeleteIndex'), of('F
   of('FirestoreListIndexesRequest', 'parent filter page_size page_token'), of('FirestoreListIndexesResponse', 'indexes next_page_token'),
   'FirestoreGetIndexRequest.name FirestoreDeleteIndexRequest.name', of('FirestoreIndexOperationMetadata', 'index state'),
   of('FirestoreIndex', 'name query_scope api_scope fields state'), of('FirestoreIndex.IndexField', 'field_path order')].join(' '),
-'An index needs `DATASTORE_MODE_API`. ListIndexes refuses a filter.', async () => {
+'An index needs `DATASTORE_MODE_API`. ListIndexes takes a [filter](#filters-of-lists).', async () => {
   const made = await operate('CreateIndex', index([by('a'), by('b')]));
   await operate('CreateIndex', index([by('a')], { query_scope: 'COLLECTION_RECURSIVE' }));
   same([made.state, (await call('FirestoreAdmin.GetIndex', { name: made.index })).state], ['SUCCESSFUL', 'READY']);
   same(await names({ kind: kind('Sorted'), order: [prop('a'), prop('b')] }, { database_id: 'named' }), '');
   const { next_page_token: page_token } = await call('FirestoreAdmin.ListIndexes', { parent, page_size: 1 });
   same((await call('FirestoreAdmin.ListIndexes', { parent, page_token })).indexes.map(one => one.query_scope), ['COLLECTION_RECURSIVE']);
-  await refused('UNIMPLEMENTED', 'filters', 'FirestoreAdmin.ListIndexes', { parent, filter: 'x' });
+  same((await call('FirestoreAdmin.ListIndexes', { parent, filter: 'fields.fieldPath=b' })).indexes.map(one => one.name), [made.index]);
   await refused('INVALID_ARGUMENT', 'DATASTORE_MODE_API', 'FirestoreAdmin.CreateIndex', index([by('a'), by('c')], { api_scope: 'ANY_API' }));
   await call('FirestoreAdmin.DeleteIndex', { name: made.index });
   await refused('NOT_FOUND', 'There is no index', 'FirestoreAdmin.GetIndex', { name: made.index });
@@ -43,35 +43,39 @@ row([of('FirestoreAdmin', 'ExportDocuments ImportDocuments'), 'ExportDocumentsRe
   const back = await operate('ImportDocuments', { name: database('imported'), input_uri_prefix: response.output_uri_prefix, ...filter });
   same([back.progress_documents.completed_work, await names({ kind: kind('Moved') }, { database_id: 'imported' })], ['1', '1']);
 });
-const kept = {
-  location_id: 'nam5', app_engine_integration_mode: 'ENABLED', cmek_config: { kms_key_name: 'key', active_key_version: ['1'] }, tags: { a: 'b' },
-  database_edition: 'ENTERPRISE', realtime_updates_mode: 'REALTIME_UPDATES_MODE_DISABLED', firestore_data_access_mode: 'DATA_ACCESS_MODE_DISABLED',
-  mongodb_compatible_data_access_mode: 'DATA_ACCESS_MODE_DISABLED',
-};
-row(`${of('Database', Object.keys(kept).join(' '))} ${of('Database.CmekConfig', 'kms_key_name active_key_version')}`, 'These fields and `type` are stored and returned, but have no effect. Nothing is encrypted.', async () => {
-  await operate('UpdateDatabase', { database: { name: NAMED, ...kept } });
+const stores = database => async () => {
+  await operate('UpdateDatabase', { database: { name: NAMED, ...database } });
   const got = await call('GetDatabase', { name: NAMED });
-  same({ ...got, ...kept }, got);
-});
+  same({ ...got, ...database }, got);
+};
+const labels = { location_id: 'nam5', app_engine_integration_mode: 'ENABLED', tags: { a: 'b' }, database_edition: 'ENTERPRISE' };
+row(of('Database', Object.keys(labels).join(' ')), 'Only stored. Every database is on the cluster\'s own machines, and has all of Strata\'s features.', stores(labels));
+const modes = { realtime_updates_mode: 'REALTIME_UPDATES_MODE_DISABLED', firestore_data_access_mode: 'DATA_ACCESS_MODE_DISABLED' };
+row(of('Database', Object.keys(modes).join(' ')), 'Only stored, like `type`. They are about Firestore\'s API for documents, whose calls are all UNIMPLEMENTED.', stores(modes));
+row(`${of('Database', 'cmek_config mongodb_compatible_data_access_mode')} ${of('Database.CmekConfig', 'kms_key_name active_key_version')}`,
+  'A secured cluster [refuses](#protections-that-strata-does-not-give) a key, and MongoDB\'s API.',
+  stores({ cmek_config: { kms_key_name: 'key', active_key_version: ['1'] }, mongodb_compatible_data_access_mode: 'DATA_ACCESS_MODE_ENABLED' }));
 row('Database.etag', 'An update with a stale etag is ABORTED.', async () => {
   const { etag } = await call('GetDatabase', { name: NAMED });
   await operate('UpdateDatabase', { database: { name: NAMED, etag, location_id: 'eur3' } });
   await refused('ABORTED', 'etag', 'UpdateDatabase', { database: { name: NAMED, etag, location_id: 'nam5' } });
 });
-row(['Field.index_config', of('Field.IndexConfig', 'indexes uses_ancestor_config ancestor_field')].join(' '), 'Stored and returned, without effect.', async () => {
+row(['Field.index_config', of('Field.IndexConfig', 'indexes uses_ancestor_config ancestor_field')].join(' '), 'Only stored. A value is indexed unless it has `exclude_from_indexes`, so an exemption saves no space and fails no query.', async () => {
   const name = `${parent}/fields/text`;
   assert((await call('GetField', { name })).index_config.uses_ancestor_config);
   const { response } = await operate('UpdateField', { field: { name, index_config: { indexes: [{ fields: [by('text')] }] } } });
   same(response.index_config.indexes, [{ fields: [{ ...by('text') }], state: 'READY' }]);
 });
-row(['FirestoreIndex.IndexField.vector_config', of('FirestoreIndex.IndexField.VectorConfig', 'dimension flat'), of('FirestoreIndex', 'density multikey shard_count search_index_options'),
-  of('FirestoreIndex.SearchIndexOptions', 'text_language text_language_override_field_path')].join(' '), 'Stored and returned, without effect.', async () => {
+row(['FirestoreIndex.IndexField.vector_config', of('FirestoreIndex.IndexField.VectorConfig', 'dimension flat'), of('FirestoreIndex', 'multikey shard_count search_index_options'),
+  of('FirestoreIndex.SearchIndexOptions', 'text_language text_language_override_field_path')].join(' '), 'Only stored. They cannot change a result: a search for vectors needs no index, and the others are hints or belong to MongoDB\'s API.', async () => {
   const request = index([{ field_path: 'v', vector_config: { dimension: 3, flat: {} } }],
-    { density: 'DENSE', multikey: true, shard_count: 2, search_index_options: { text_language: 'en', text_language_override_field_path: 'l' } });
+    { multikey: true, shard_count: 2, search_index_options: { text_language: 'en', text_language_override_field_path: 'l' } });
   const { response } = await operate('CreateIndex', request);
   same({ ...response, ...request.index }, response);
 });
-row(['FirestoreIndex.unique', of('FirestoreIndex.IndexField', 'array_config search_config')].join(' '), 'Refused.', async () => {
+row([of('FirestoreIndex', 'unique density'), of('FirestoreIndex.IndexField', 'array_config search_config')].join(' '), 'Refused, except for the density `SPARSE_ALL`.', async () => {
+  await refused('UNIMPLEMENTED', 'SPARSE_ALL', 'FirestoreAdmin.CreateIndex', index([by('a'), by('u')], { density: 'DENSE' }));
+  await refused('UNIMPLEMENTED', 'Unique', 'UpdateField', { field: { name: `${parent}/fields/u`, index_config: { indexes: [{ fields: [by('u')], unique: true }] } } });
   await refused('UNIMPLEMENTED', 'Unique', 'FirestoreAdmin.CreateIndex', index([by('a'), by('u')], { unique: true }));
   for (const mode of [{ array_config: 'CONTAINS' }, { search_config: {} }])
     await refused('INVALID_ARGUMENT', 'an order or a vector_config', 'FirestoreAdmin.CreateIndex', index([{ field_path: 'a', ...mode }]));

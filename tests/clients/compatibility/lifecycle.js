@@ -20,7 +20,7 @@ row(`FirestoreAdmin.CreateDatabase ${of('CreateDatabaseRequest', 'parent databas
     await refused('ALREADY_EXISTS', 'exists already', 'CreateDatabase', request);
   });
 row(`FirestoreAdmin.DeleteDatabase ${of('DeleteDatabaseRequest', 'name etag')} ${of('Database', 'delete_protection_state delete_time')}`,
-  'Deletes a database of any size in one commit. Its name can be used again at once. **`show_deleted` lists no deleted database.**', async () => {
+  'Deletes a database of any size in one commit. Its name can be used again at once.', async () => {
     const name = database('deleted');
     const protect = state => operate('UpdateDatabase', { database: { name, delete_protection_state: `DELETE_PROTECTION_${state}` } });
     await write('deleted', 'Old', 'a');
@@ -29,14 +29,15 @@ row(`FirestoreAdmin.DeleteDatabase ${of('DeleteDatabaseRequest', 'name etag')} $
     const { etag } = (await protect('DISABLED')).response;
     assert(unpack((await call('DeleteDatabase', { name, etag })).response).delete_time);
     await refused('NOT_FOUND', 'was deleted', 'GetDatabase', { name });
-    assert(!(await call('ListDatabases', { parent, show_deleted: true })).databases.some(one => one.name === name));
+    assert(!(await call('ListDatabases', { parent })).databases.some(one => one.name === name));
     same(await found('deleted', 'Old'), '');
   });
 row([`FirestoreAdmin.CloneDatabase ${of('CloneDatabaseRequest', 'parent database_id pitr_snapshot encryption_config tags')}`,
   of('PitrSnapshot', 'database database_uid snapshot_time'), 'Database.EncryptionConfig.CustomerManagedEncryptionOptions.kms_key_name',
   of('Database.EncryptionConfig', 'google_default_encryption use_source_encryption customer_managed_encryption'),
   of('CloneDatabaseMetadata', 'start_time end_time operation_state database pitr_snapshot progress_percentage')].join(' '),
-'Copies a snapshot with its indexes and settings, also of a database that was deleted since. `database_uid` is ignored.', async () => {
+'Copies a snapshot with its indexes and settings, also of a database that was deleted since. Databases have no `uid`, so the name and the time choose the source. A secured cluster [refuses](#protections-that-strata-does-not-give) encryption.', async () => {
+  await operate('CreateDatabase', { parent, database_id: 'source', database: { cmek_config: { kms_key_name: 'old' } } });
   await write('source', 'Cloned', 'a');
   const { read_time: snapshot_time } = await lookup(key('Cloned', 'a'), { database_id: 'source' });
   await write('source', 'Cloned', 'b');
@@ -45,7 +46,7 @@ row([`FirestoreAdmin.CloneDatabase ${of('CloneDatabaseRequest', 'parent database
   const configs = [{ google_default_encryption: {} }, { use_source_encryption: {} }, { customer_managed_encryption: { kms_key_name: 'key' } }];
   for (const [i, encryption_config] of configs.entries()) {
     const { response } = await operate('CloneDatabase', { parent, database_id: `clone-${i}`, pitr_snapshot, encryption_config, tags: { a: 'b' } });
-    same([await found(`clone-${i}`, 'Cloned'), response.tags], ['a', { a: 'b' }]);
+    same([await found(`clone-${i}`, 'Cloned'), response.tags, response.cmek_config?.kms_key_name], ['a', { a: 'b' }, [undefined, 'old', 'key'][i]]);
   }
 });
 row([`FirestoreAdmin.BulkDeleteDocuments ${of('BulkDeleteDocumentsRequest', 'name collection_ids namespace_ids')}`,

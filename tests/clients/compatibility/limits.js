@@ -87,7 +87,7 @@ error('FAILED_PRECONDITION', 'The query needs the composite index that the text 
 error('FAILED_PRECONDITION', 'A version mismatch with the strategy `FAIL`.', async () =>
   (await refused('FAILED_PRECONDITION', 'does not match', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ ...upsert(at('here')), base_version: 1, conflict_resolution_strategy: 'FAIL' }] })).replace(/\(\d+\)/, '(…)'));
 error('RESOURCE_EXHAUSTED', 'The request is over 10 MiB, the server is overloaded, or the disks are nearly full. Deletes still work on full disks.', () => refused('RESOURCE_EXHAUSTED', '', 'Commit', megabytes(11)));
-error('UNIMPLEMENTED', 'The method or the option is not served.', () => refused('UNIMPLEMENTED', '', 'ListIndexes', { filter: 'x' }));
+error('UNIMPLEMENTED', 'The method or the option is not served.', () => refused('UNIMPLEMENTED', '', 'ListDatabases', { parent: 'projects/compat', show_deleted: true }));
 error('PERMISSION_DENIED, UNAUTHENTICATED', 'The credentials are missing, invalid, of another project, or of too low a role.', async () => { await get(at('here')); return ''; });
 error('DEADLINE_EXCEEDED', 'The deadline passed. A commit may still have happened.', async () => {
   const txservers = processes().filter(({ name }) => name.startsWith('txserver/')), signal = name => txservers.forEach(({ pid }) => process.kill(pid, name));

@@ -17,11 +17,12 @@ const KINDS = [
   { group: 'materialized-views', collection: 'materializedViews', id: 'counts', query: 'SELECT _key, COUNT(*) AS n FROM orders GROUP BY _key' },
 ];
 
-async function gcloud(...args) {
-  const command = `${settings}\nexec gcloud bigtable "$@" --project shop --instance main --format json --quiet`;
+async function run(...args) {
+  const command = `${settings}\nexport CLOUDSDK_API_ENDPOINT_OVERRIDES_DATASTORE=http://${process.env.DATASTORE_EMULATOR_HOST}/\nexec gcloud "$@" --project shop --format json --quiet`;
   const { stdout } = await promisify(execFile)('bash', ['-c', command, 'bash', ...args], { env, timeout: 120000 });
   return JSON.parse(stdout || '{}');
 }
+const gcloud = (...args) => run('bigtable', ...args, '--instance', 'main');
 
 async function story({ group, collection, id, query, changed }) {
   const name = `projects/shop/instances/main/${collection}/${id}`, fields = view => [view.name, view.query, view.deletionProtection ?? false];
@@ -39,8 +40,18 @@ async function story({ group, collection, id, query, changed }) {
   });
 }
 
+async function filters() {
+  const exported = label => fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/projects/shop:export`, { method: 'POST', headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ outputUrlPrefix: `gs://b/${label}`, labels: { run: label }, entityFilter: { kinds: [`Of-${label}`], namespaceIds: [''] } }) }).then(reply => reply.json());
+  await check('gcloud datastore operations list leaves its filter to the server', async () => {
+    const [daily] = [await exported('daily'), await exported('weekly')];
+    const listed = await run('datastore', 'operations', 'list', '--filter', 'type:export_entities AND kind:(Of-daily Of-weekly) AND namespace:"(default)" AND -labels.run=weekly');
+    same(listed.map(one => one.name), [daily.name]);
+  });
+}
+
 script(async () => {
   same(Object.keys(os.networkInterfaces()), ['lo'], 'gcloud may only run in a network namespace with nothing but loopback');
   await strata('table', 'create', 'orders', '--families', 'cf', '--project', 'shop');
-  await Promise.all(KINDS.map(story));
+  await Promise.all([...KINDS.map(story), filters()]);
 });

@@ -181,7 +181,7 @@ BED_TEST(pages_of_indexes)
     bed_fails(t, ADMIN_LIST_INDEXES, BASE_INVALID_ARGUMENT, "page size", "{'pageSize':-1}");
     bed_fails(t, ADMIN_LIST_INDEXES, BASE_INVALID_ARGUMENT, "not a page token",
               "{'pageToken':'x'}");
-    bed_fails(t, ADMIN_LIST_INDEXES, BASE_UNIMPLEMENTED, "filter", "{'filter':'state=READY'}");
+    bed_fails(t, ADMIN_LIST_INDEXES, BASE_INVALID_ARGUMENT, "filter", "{'filter':'state'}");
 }
 
 /* Each refusal says what to change, and nothing is made. */

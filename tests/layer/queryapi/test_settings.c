@@ -172,7 +172,7 @@ BED_TEST(settings_without_effect_come_back)
     ask(t, "PATCH", OTHER, "updateMask=locationId", change, 409);
     bed_restart(t);
     mode_of(t, DEFAULT);
-    text = ask(t, "GET", "projects/p/databases", "showDeleted=true", "", 200);
+    text = ask(t, "GET", "projects/p/databases", "showDeleted=false", "", 200);
     HAS("\"locationId\":\"nam5\",\"type\":\"FIRESTORE_NATIVE\"");
     HAS("\"appEngineIntegrationMode\":\"ENABLED\"");
     HAS("DELETE_PROTECTION_ENABLED");

@@ -16,7 +16,7 @@
 #define INDEX                                                                      \
     "{'parent':'" D "/collectionGroups/"                                           \
     "A','index':{'apiScope':'DATASTORE_MODE_API','queryScope':'COLLECTION_GROUP'," \
-    "'density':'DENSE','fields':["                                                 \
+    "'shardCount':2,'fields':["                                                    \
     "{'fieldPath':'a','order':'ASCENDING'},{'fieldPath':'b','order':'ASCENDING'}]}}"
 #define BULK_DELETE "{'name':'" D "','collectionIds':['A']}"
 #define EXPORT_TO(path) "{'name':'" D "','outputUriPrefix':'gs://b/" path "'}"

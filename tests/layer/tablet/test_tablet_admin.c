@@ -246,6 +246,7 @@ Test(tablet_admin, clusters)
 }
 
 #define PROFILE I "/appProfiles/web"
+#define DEFAULT I "/appProfiles/default"
 
 static void profiles(void *arg)
 {
@@ -270,7 +271,9 @@ static void profiles(void *arg)
           "'nextPageToken':'" I "/appProfiles/any'" },
         { INSTANCE(LIST_APP_PROFILES),
           "{'parent':'" I "','pageSize':1,'pageToken':'" I "/appProfiles/any'}", BASE_OK,
-          "{'appProfiles':[{'name':'" PROFILE "'" },
+          "{'appProfiles':[{'name':'" DEFAULT "'" },
+        { INSTANCE(LIST_APP_PROFILES), "{'parent':'" I "','pageSize':1,'pageToken':'" DEFAULT "'}",
+          BASE_OK, "{'appProfiles':[{'name':'" PROFILE "'" },
         { INSTANCE(UPDATE_APP_PROFILE),
           "{'appProfile':{'name':'" PROFILE "','description':'new','etag':'old'},"
           "'updateMask':'description'}",

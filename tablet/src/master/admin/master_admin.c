@@ -40,6 +40,7 @@ static CH_WAITS struct base_status on_call(void *self, struct ch_call *call, con
     struct tab_master *master = entry->master;
     struct tab_admin admin = { master, tab_admin_deadline(master, call), ch_call_arena(call) };
     admin.for_viewer = ch_call_identity(call).kind == CH_VIEWER;
+    admin.strict = ch_call_metadata(call, TAB_STRICT_KEY).len > 0;
     BASE_TRY(tab_master_check(master));
     if (!entry->method->alone)
         return entry->method->fn(&admin, request, reply);

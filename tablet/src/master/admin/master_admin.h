@@ -26,6 +26,7 @@ struct tab_admin { /* one call */
     ch_time deadline;
     struct base_arena *arena; /* requests and replies live in it */
     bool for_viewer;          /* The caller is a read-only administrator. */
+    bool strict;              /* See TAB_STRICT_KEY. */
 };
 typedef struct base_status tab_admin_fn(struct tab_admin *admin, const void *request, void **reply);
 struct tab_admin_method {
@@ -130,14 +131,19 @@ struct base_status tab_get_view(struct tab_admin *admin, const void *message,
                                 void **reply) CH_WAITS BASE_MUST_CHECK;
 tab_admin_fn tab_list_hot_tablets; /* master_balance.c */
 /* Completes a new cluster: checks it, and fills in name, size and storage. */
-struct base_status tab_plan_cluster(Google__Bigtable__Admin__V2__Cluster *cluster,
+struct base_status tab_plan_cluster(const struct tab_admin *admin,
+                                    Google__Bigtable__Admin__V2__Cluster *cluster,
                                     const char *instance, struct base_bytes id,
-                                    struct base_arena *arena) BASE_MUST_CHECK;
+                                    bool is_first) BASE_MUST_CHECK;
 
 /* The clusters of an instance, by name. An uncreated one has one, named after the cell. */
 struct base_status tab_clusters_of(struct tab_admin *admin, struct base_bytes instance,
                                    Google__Bigtable__Admin__V2__Cluster ***clusters,
                                    size_t *count) CH_WAITS BASE_MUST_CHECK;
+/* The same, but an uncreated instance exists only while it has tables. */
+struct base_status tab_listed_clusters(struct tab_admin *admin, struct base_bytes instance,
+                                       Google__Bigtable__Admin__V2__Cluster ***clusters,
+                                       size_t *count) CH_WAITS BASE_MUST_CHECK;
 /* Sets the cluster that the replies of a new table name. */
 struct base_status tab_set_cluster(struct tab_admin *admin,
                                    Strata__Tablet__V1__TableMeta *table) CH_WAITS BASE_MUST_CHECK;

@@ -157,10 +157,27 @@ struct base_status tab_clusters_changed(struct tab_admin *admin, struct base_byt
 
 /* ---- CreateCluster ---- */
 
-struct base_status tab_plan_cluster(cluster *wanted, const char *instance, struct base_bytes id,
-                                    struct base_arena *arena)
+static struct base_status check_protections(const cluster *wanted, bool is_first)
 {
+    if (wanted->encryption_config && wanted->encryption_config->kms_key_name.len)
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "Strata does not encrypt its files, so it takes no kms_key_name. "
+                                "Leave it out, and run Strata on encrypted disks, as with LUKS");
+    if (!is_first)
+        return base_status_make(BASE_UNIMPLEMENTED,
+                                "An instance can have only one cluster, because a second would get "
+                                "no copy of the data. To keep a copy in another place, use strata "
+                                "backup schedule or strata copy");
+    return BASE_STATUS_OK;
+}
+
+struct base_status tab_plan_cluster(const struct tab_admin *admin, cluster *wanted,
+                                    const char *instance, struct base_bytes id, bool is_first)
+{
+    struct base_arena *arena = admin->arena;
     BASE_TRY(tab_check_short_id("cluster id", id, CLUSTER_ID_MAX));
+    if (admin->strict)
+        BASE_TRY(check_protections(wanted, is_first));
     if (wanted->location.len == 0)
         return INVALID(
             "Error in field 'location' : must be set, as in projects/<project>/locations/"
@@ -187,8 +204,8 @@ static CH_WAITS struct base_status create_cluster(struct tab_admin *admin, const
     if (!request->cluster)
         return INVALID("Error in field 'cluster' : must be set");
     cluster *made = (cluster *)ch_proto_copy(&request->cluster->base, admin->arena);
-    BASE_TRY(tab_plan_cluster(made, base_bytes_cstr(admin->arena, parent),
-                              ch_bytes_of(request->cluster_id), admin->arena));
+    BASE_TRY(tab_plan_cluster(admin, made, base_bytes_cstr(admin->arena, parent),
+                              ch_bytes_of(request->cluster_id), false));
     BASE_TRY(tab_resource_create(admin, &tab_clusters, ch_bytes_of(made->name), made));
     BASE_TRY(tab_clusters_changed(admin, parent));
     metadata.original_request = (Google__Bigtable__Admin__V2__CreateClusterRequest *)request;
@@ -198,10 +215,8 @@ static CH_WAITS struct base_status create_cluster(struct tab_admin *admin, const
 
 /* ---- reading ---- */
 
-/* An instance that was never created exists while it has tables. */
-static CH_WAITS struct base_status listed_clusters(struct tab_admin *admin,
-                                                   struct base_bytes instance, cluster ***clusters,
-                                                   size_t *count)
+struct base_status tab_listed_clusters(struct tab_admin *admin, struct base_bytes instance,
+                                       cluster ***clusters, size_t *count)
 {
     Strata__Tablet__V1__TableMeta **tables;
     size_t table_count;
@@ -223,7 +238,7 @@ static CH_WAITS struct base_status get_cluster(struct tab_admin *admin, const vo
     size_t count = 0;
     if (base_bytes_eq_str(tab_name_id(name), admin->master->cell))
         BASE_TRY(
-            listed_clusters(admin, tab_name_head(name, TAB_INSTANCE_PARTS), &clusters, &count));
+            tab_listed_clusters(admin, tab_name_head(name, TAB_INSTANCE_PARTS), &clusters, &count));
     if (count && base_bytes_eq(ch_bytes_of(clusters[0]->name), name)) {
         *reply = clusters[0];
         return BASE_STATUS_OK;
@@ -241,8 +256,8 @@ static CH_WAITS struct base_status list_clusters(struct tab_admin *admin, const 
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListClustersResponse,
                    google__bigtable__admin__v2__list_clusters_response);
     *reply = response;
-    return listed_clusters(admin, ch_bytes_of(request->parent), &response->clusters,
-                           &response->n_clusters);
+    return tab_listed_clusters(admin, ch_bytes_of(request->parent), &response->clusters,
+                               &response->n_clusters);
 }
 
 /* ---- changing ---- */

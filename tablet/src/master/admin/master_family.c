@@ -307,6 +307,8 @@ table_reply *tab_table_reply(const Strata__Tablet__V1__TableMeta *table, int vie
     if (table->backup_policy)
         reply->automated_backup_config_case =
             GOOGLE__BIGTABLE__ADMIN__V2__TABLE__AUTOMATED_BACKUP_CONFIG_AUTOMATED_BACKUP_POLICY;
+    if (table->backup_policy && !table->backup_policy->disabled)
+        reply->effective_automated_backup_policy = table->backup_policy;
     if (table->stream && !table->stream->starting)
         reply->change_stream_config = table->stream->config;
     reply->n_column_families = table->n_families;

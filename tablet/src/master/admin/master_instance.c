@@ -46,8 +46,8 @@ static CH_WAITS struct base_status make_clusters(
 {
     struct base_status status = BASE_STATUS_OK;
     for (size_t i = 0; i < new->n_clusters && !base_failed(status); i++)
-        status = tab_plan_cluster(new->clusters[i]->value, name, ch_bytes_of(new->clusters[i]->key),
-                                  admin->arena);
+        status = tab_plan_cluster(admin, new->clusters[i]->value, name,
+                                  ch_bytes_of(new->clusters[i]->key), i == 0);
     if (!base_failed(status)) /* left by an attempt that ended half-way */
         status = tab_resource_delete_all(admin, &tab_clusters,
                                          base_arena_printf(admin->arena, "%s/clusters/", name));

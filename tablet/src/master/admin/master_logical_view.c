@@ -111,11 +111,15 @@ static CH_WAITS struct base_status list_views(struct tab_admin *admin, const voi
         CH_MESSAGE(admin->arena, Google__Bigtable__Admin__V2__ListLogicalViewsResponse,
                    google__bigtable__admin__v2__list_logical_views_response);
     struct base_bytes parent = ch_bytes_of(request->parent);
+    struct tab_resource *records;
+    size_t count;
     struct tab_page page;
     BASE_TRY(tab_check_parent(parent));
-    BASE_TRY(tab_resource_page(admin, &tab_logical_views,
-                               tab_list_prefix(parent, "logicalViews", admin->arena),
-                               request->page_size, request->page_token, &page));
+    BASE_TRY(tab_resource_list(admin, &tab_logical_views,
+                               tab_list_prefix(parent, "logicalViews", admin->arena), &records,
+                               &count));
+    BASE_TRY(
+        tab_resource_page(admin, records, count, request->page_size, request->page_token, &page));
     response->logical_views = page.messages;
     response->n_logical_views = page.count;
     response->next_page_token = page.next_token;

@@ -95,6 +95,16 @@ static CH_WAITS struct base_status set_policy(struct tab_admin *admin, const voi
         return base_status_make(BASE_ABORTED,
                                 "The policy of %.*s was changed since its etag was read",
                                 BASE_FMT(resource));
+    if (request->update_mask && request->update_mask->n_paths) {
+        static const char *const changeable[] = { "bindings", "audit_configs", "etag", "version",
+                                                  NULL };
+        policy *changed = record.message;
+        BASE_TRY(tab_apply_mask(&changed->base, &wanted->base, request->update_mask, changeable,
+                                admin->arena));
+        if (tab_mask_has(request->update_mask, "bindings")) /* Their conditions need it. */
+            changed->version = wanted->version;
+        wanted = changed;
+    }
     TAB_SET_ETAG(wanted, admin->arena);
     record.message = wanted;
     *reply = wanted;

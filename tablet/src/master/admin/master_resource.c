@@ -66,15 +66,13 @@ static struct base_bytes name_of(const struct tab_resource *record)
     return base_bytes(record->row.key.data + skip, record->row.key.len - skip);
 }
 
-struct base_status tab_resource_page(struct tab_admin *admin, const struct tab_resource_kind *kind,
-                                     const char *prefix, int32_t size, ProtobufCBinaryData token,
+struct base_status tab_resource_page(struct tab_admin *admin, const struct tab_resource *records,
+                                     size_t count, int32_t size, ProtobufCBinaryData token,
                                      struct tab_page *page)
 {
-    struct tab_resource *records;
-    size_t count, from = 0;
+    size_t from = 0;
     if (size < 0)
         return base_status_make(BASE_INVALID_ARGUMENT, "page_size must not be negative");
-    BASE_TRY(tab_resource_list(admin, kind, prefix, &records, &count));
     while (from < count && base_bytes_cmp(name_of(&records[from]), ch_bytes_of(token)) <= 0)
         from++;
     bool more = size && count - from > (size_t)size;

@@ -35,9 +35,9 @@ struct tab_page {
     size_t count;
     ProtobufCBinaryData next_token;
 };
-struct base_status tab_resource_page(struct tab_admin *admin, const struct tab_resource_kind *kind,
-                                     const char *prefix, int32_t size, ProtobufCBinaryData token,
-                                     struct tab_page *page) CH_WAITS BASE_MUST_CHECK;
+struct base_status tab_resource_page(struct tab_admin *admin, const struct tab_resource *records,
+                                     size_t count, int32_t size, ProtobufCBinaryData token,
+                                     struct tab_page *page) BASE_MUST_CHECK;
 /* A table's record. */
 struct base_status tab_admin_table(struct tab_admin *admin, struct base_bytes name,
                                    Strata__Tablet__V1__TableMeta **table) CH_WAITS BASE_MUST_CHECK;

@@ -21,7 +21,7 @@ typedef Strata__Tablet__V1__TableMeta table_meta;
 enum { TIERED_DAYS_MIN = 30 };
 
 /* What CreateTable and UpdateTable both set, without telling the servers. */
-static struct base_status set_settings(table_meta *table,
+static struct base_status set_settings(struct ch_env *env, table_meta *table,
                                        const Google__Bigtable__Admin__V2__Table *wanted)
 {
     Google__Bigtable__Admin__V2__TieredStorageConfig *tiers = wanted->tiered_storage_config;
@@ -33,7 +33,7 @@ static struct base_status set_settings(table_meta *table,
     table->tiered_storage = tiers;
     table->deletion_protection = wanted->deletion_protection;
     return tab_set_backup_policy(
-        table, wanted->automated_backup_config_case ? wanted->automated_backup_policy : NULL);
+        env, table, wanted->automated_backup_config_case ? wanted->automated_backup_policy : NULL);
 }
 
 /* ---- CreateTable ---- */
@@ -44,7 +44,8 @@ static int by_bytes(const void *a, const void *b)
                           ch_bytes_of(*(const ProtobufCBinaryData *)b));
 }
 
-static struct base_status plan_table(const Google__Bigtable__Admin__V2__CreateTableRequest *request,
+static struct base_status plan_table(struct ch_env *env,
+                                     const Google__Bigtable__Admin__V2__CreateTableRequest *request,
                                      struct base_arena *arena, table_meta *table)
 {
     BASE_TRY(tab_check_id("table_id", ch_bytes_of(request->table_id), TAB_TABLE_ID_MAX));
@@ -66,7 +67,7 @@ static struct base_status plan_table(const Google__Bigtable__Admin__V2__CreateTa
         BASE_TRY(tab_add_family(table, ch_bytes_of(wanted->column_families[i]->key),
                                 wanted->column_families[i]->value, arena));
     if (wanted) {
-        BASE_TRY(set_settings(table, wanted));
+        BASE_TRY(set_settings(env, table, wanted));
         BASE_TRY(tab_set_row_key_schema(table, wanted->row_key_schema, false, arena));
     }
     table->splits = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, request->n_initial_splits);
@@ -96,7 +97,7 @@ static CH_WAITS struct base_status create(
 {
     struct tab_master *master = admin->master;
     table_meta table;
-    BASE_TRY(plan_table(request, admin->arena, &table));
+    BASE_TRY(plan_table(master->env, request, admin->arena, &table));
     BASE_TRY(tab_master_check_level(master, &table));
     if (table.n_splits)
         table.presplit_us = ch_wall_us(master->env);
@@ -326,7 +327,7 @@ static struct base_status update(void *self, table_meta *table, struct base_aren
     shown->row_key_schema = NULL;
     BASE_TRY(tab_apply_mask(&shown->base, &request->table->base, request->update_mask, changeable,
                             arena));
-    BASE_TRY(set_settings(table, shown));
+    BASE_TRY(set_settings(updating->admin->master->env, table, shown));
     if (table->backup_policy)
         tab_backup_worker_wake(updating->admin->master);
     if (tab_mask_has(request->update_mask, "row_key_schema")) {

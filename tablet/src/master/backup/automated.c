@@ -6,20 +6,27 @@
 #include "backup.h"
 #include "chassis/clock.h"
 #include "chassis/event.h"
+#include "chassis/version.h"
 #include "metadata/times.h"
 #include "tablet/damage.h"
 
-enum { DAYS_MIN = 3, DAYS_MAX = 90, TABLE_ID_SHOWN = 24 };
+enum { DAYS_MIN = 3, DAYS_MAX = 90, HOT_DAYS_MAX = 10, TABLE_ID_SHOWN = 24 };
 
 typedef Strata__Tablet__V1__TableMeta table_meta;
 typedef Google__Bigtable__Admin__V2__Table__AutomatedBackupPolicy policy_t;
 
-struct base_status tab_set_backup_policy(table_meta *table, policy_t *policy)
+struct base_status tab_set_backup_policy(struct ch_env *env, table_meta *table, policy_t *policy)
 {
     int64_t retention_us = policy ? TAB_US_OF(policy->retention_period) : 0,
-            frequency_us = policy ? TAB_US_OF(policy->frequency) : 0;
+            frequency_us = policy ? TAB_US_OF(policy->frequency) : 0,
+            hot_us = policy ? TAB_US_OF(policy->keep_hot_duration) : 0;
     table->backup_policy = NULL;
-    if (!policy || (!retention_us && !frequency_us && !policy->n_locations))
+    if (policy && policy->disabled) {
+        /* An older master does not know that field, and would make backups. */
+        table->backup_policy = ch_cell_level(env) >= 8 ? policy : NULL;
+        return BASE_STATUS_OK;
+    }
+    if (!policy || (!retention_us && !frequency_us && !hot_us && !policy->n_locations))
         return BASE_STATUS_OK;
     if (retention_us < DAYS_MIN * TAB_DAY_US || retention_us > DAYS_MAX * TAB_DAY_US)
         return base_status_make(BASE_INVALID_ARGUMENT,
@@ -30,6 +37,11 @@ struct base_status tab_set_backup_policy(table_meta *table, policy_t *policy)
         return base_status_make(
             BASE_INVALID_ARGUMENT,
             "Error in field 'automated_backup_policy.frequency' : must be 24 hours");
+    if (hot_us && (hot_us < TAB_DAY_US || hot_us > MIN(HOT_DAYS_MAX * TAB_DAY_US, retention_us)))
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "Error in field 'automated_backup_policy.keep_hot_duration' : must "
+                                "be 1 to %d days, and not longer than the retention_period",
+                                HOT_DAYS_MAX);
     table->backup_policy = policy;
     return BASE_STATUS_OK;
 }
@@ -37,7 +49,8 @@ struct base_status tab_set_backup_policy(table_meta *table, policy_t *policy)
 int64_t tab_backup_due_us(const table_meta *table)
 {
     bool complete = !table->creating && !(table->restore && table->restore->source);
-    return table->backup_policy && complete ? table->backed_up_us + TAB_DAY_US : INT64_MAX;
+    bool enabled = table->backup_policy && !table->backup_policy->disabled;
+    return enabled && complete ? table->backed_up_us + TAB_DAY_US : INT64_MAX;
 }
 
 /* The first cluster in one of the policy's locations, or else the first of all. */
@@ -79,6 +92,12 @@ static CH_WAITS struct base_status begin(struct tab_admin *admin, const table_me
     backup.automated = true;
     backup.shown->expire_time = tab_timestamp(
         backup.created_us + TAB_US_OF(table->backup_policy->retention_period), admin->arena);
+    int64_t hot_us = TAB_US_OF(table->backup_policy->keep_hot_duration);
+    if (hot_us) {
+        backup.shown->backup_type = GOOGLE__BIGTABLE__ADMIN__V2__BACKUP__BACKUP_TYPE__HOT;
+        backup.shown->hot_to_standard_time =
+            tab_timestamp(backup.created_us + hot_us, admin->arena);
+    }
     return base_status_unless(tab_backup_begin(admin, &backup, name, &operation),
                               BASE_ALREADY_EXISTS);
 }

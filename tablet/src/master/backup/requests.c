@@ -27,6 +27,7 @@ enum {
 };
 
 typedef Google__Bigtable__Admin__V2__Backup shown_t;
+typedef Google__Bigtable__Admin__V2__Table table_settings;
 typedef Strata__Tablet__V1__TableMeta table_meta;
 
 const struct tab_resource_kind tab_backups = { 'b', "Backup",
@@ -236,16 +237,45 @@ static CH_WAITS struct base_status snapshot_table(struct tab_admin *admin, const
                                                   void **reply)
 {
     const Google__Bigtable__Admin__V2__SnapshotTableRequest *request = message;
-    int64_t ttl_us = MIN(TAB_US_OF(request->ttl), SNAPSHOT_DAYS_MAX * TAB_DAY_US);
+    int64_t ttl_us = TAB_US_OF(request->ttl);
     tab_backup backup;
-    if (ttl_us < 0)
-        return INVALID("Error in field 'ttl' : must not be negative");
+    if (ttl_us < 0 || ttl_us > SNAPSHOT_DAYS_MAX * TAB_DAY_US)
+        return INVALID("Error in field 'ttl' : must be 0 to %d days. CreateBackup allows %d",
+                       SNAPSHOT_DAYS_MAX, DAYS_MAX);
     BASE_TRY(tab_backup_plan(admin, request->cluster, request->snapshot_id, &backup));
     backup.snapshot = true;
     backup.description = request->description;
     backup.shown->expire_time =
         tab_timestamp(backup.created_us + (ttl_us ? ttl_us : TAB_DAY_US), admin->arena);
     return tab_backup_begin(admin, &backup, ch_bytes_of(request->name), reply);
+}
+
+/* Empty: the backup's instance was never created. */
+static CH_WAITS struct base_status location_of(struct tab_admin *admin, const tab_backup *backup,
+                                               struct base_bytes *location)
+{
+    struct tab_resource record;
+    struct base_status status = tab_resource_get(
+        admin, &tab_clusters, tab_name_head(ch_bytes_of(backup->shown->name), TAB_CLUSTER_PARTS),
+        &record);
+    const Google__Bigtable__Admin__V2__Cluster *cluster = record.message;
+    *location = cluster ? tab_name_id(ch_bytes_of(cluster->location)) : BASE_BYTES_EMPTY;
+    return base_status_unless(status, BASE_NOT_FOUND);
+}
+
+/* A copy shares the files of its source, so it would not survive the loss of the source's place. */
+static CH_WAITS struct base_status check_same_location(struct tab_admin *admin,
+                                                       const tab_backup *source,
+                                                       const tab_backup *copy)
+{
+    struct base_bytes from, to;
+    BASE_TRY(location_of(admin, source, &from));
+    BASE_TRY(location_of(admin, copy, &to));
+    if (!from.len || !to.len || base_bytes_eq(from, to))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_UNIMPLEMENTED,
+                            "A backup cannot be copied to another location, because the copy would "
+                            "stay on the same disks. Use strata backup create");
 }
 
 static CH_WAITS struct base_status copy_backup(struct tab_admin *admin, const void *message,
@@ -255,6 +285,8 @@ static CH_WAITS struct base_status copy_backup(struct tab_admin *admin, const vo
     tab_backup backup, *source;
     BASE_TRY(tab_backup_plan(admin, request->parent, request->backup_id, &backup));
     BASE_TRY(get_ready(admin, ch_bytes_of(request->source_backup), &source));
+    if (admin->strict)
+        BASE_TRY(check_same_location(admin, source, &backup));
     backup.source = source->directory;
     backup.table = source->table;
     backup.tablets = source->tablets;
@@ -298,9 +330,11 @@ struct base_status tab_backup_restore(struct tab_admin *admin, const tab_backup 
     return BASE_STATUS_OK;
 }
 
+/* `settings` has the new table's deletion protection and backup policy. */
 static CH_WAITS struct base_status restore(struct tab_admin *admin, struct base_bytes parent,
                                            struct base_bytes id, struct base_bytes source,
-                                           bool snapshot, void **reply)
+                                           const table_settings *settings, bool snapshot,
+                                           void **reply)
 {
     Strata__Tablet__V1__RestoreMeta from = STRATA__TABLET__V1__RESTORE_META__INIT;
     tab_backup *backup;
@@ -317,9 +351,12 @@ static CH_WAITS struct base_status restore(struct tab_admin *admin, struct base_
         base_arena_printf(admin->arena, "%.*s/tables/%.*s", BASE_FMT(parent), BASE_FMT(id)));
     table.restore = &from;
     table.n_views = 0;
-    table.backup_policy = NULL;
     table.backed_up_us = 0;
-    table.deletion_protection = false;
+    table.deletion_protection = settings->deletion_protection;
+    BASE_TRY(tab_set_backup_policy(
+        admin->master->env, &table,
+        settings->automated_backup_config_case ? settings->automated_backup_policy : NULL));
+    BASE_TRY(tab_master_check_level(admin->master, &table));
     table.families = without_rules(backup->table, admin->arena);
     return tab_backup_restore(admin, backup, &table, reply);
 }
@@ -327,11 +364,21 @@ static CH_WAITS struct base_status restore(struct tab_admin *admin, struct base_
 static CH_WAITS struct base_status restore_table(struct tab_admin *admin, const void *message,
                                                  void **reply)
 {
+    /* A mask may name the last three, which only a server sets. They are not read. */
+    static const char *const changeable[] = {
+        "deletion_protection", "automated_backup_policy",           "cluster_states",
+        "restore_info",        "effective_automated_backup_policy", NULL
+    };
     const Google__Bigtable__Admin__V2__RestoreTableRequest *request = message;
+    const table_settings *wanted = request->table ? request->table : NEW(Table, table);
+    table_settings *settings = NEW(Table, table);
     if (!request->source_case)
         return INVALID("Error in field 'backup' : must be set");
+    if (ch_proto_size(&wanted->base) || (request->update_mask && request->update_mask->n_paths))
+        BASE_TRY(tab_apply_mask(&settings->base, &wanted->base, request->update_mask, changeable,
+                                admin->arena));
     return restore(admin, ch_bytes_of(request->parent), ch_bytes_of(request->table_id),
-                   ch_bytes_of(request->backup), false, reply);
+                   ch_bytes_of(request->backup), settings, false, reply);
 }
 
 static CH_WAITS struct base_status restore_snapshot(struct tab_admin *admin, const void *message,
@@ -340,7 +387,7 @@ static CH_WAITS struct base_status restore_snapshot(struct tab_admin *admin, con
     const Google__Bigtable__Admin__V2__CreateTableFromSnapshotRequest *request = message;
     return restore(admin, ch_bytes_of(request->parent), ch_bytes_of(request->table_id),
                    tab_backup_of_snapshot(ch_bytes_of(request->source_snapshot), admin->arena),
-                   true, reply);
+                   NEW(Table, table), true, reply);
 }
 
 /* ---- reading ---- */

@@ -42,15 +42,20 @@ void tab_server_wake_master(struct tab_server *server)
 }
 
 struct base_status tab_forward(struct tab_server *server, const struct ch_method *method,
-                               const void *request, ch_time deadline, struct base_arena *arena,
-                               void **reply)
+                               const void *request, bool from_front, ch_time deadline,
+                               struct base_arena *arena, void **reply)
 {
+    static const struct ch_metadata strict = {
+        .key = TAB_STRICT_KEY, .value = { .data = (const uint8_t *)"1", .len = 1 }
+    };
     for (;;) {
         char address[TAB_ADDRESS_BYTES];
         struct base_status status = base_status_make(BASE_UNAVAILABLE, "no tabletmaster leads");
         struct ch_call_options options = { .deadline = deadline,
                                            .no_retry = true,
-                                           .forwards = true };
+                                           .forwards = true,
+                                           .metadata = &strict,
+                                           .metadata_count = from_front && server->client_keys };
         if (tab_server_master(server, address, sizeof(address))) {
             base_status_free(&status);
             status = ch_client_call(tab_metadata_peer(server->store.metadata, address), method,
@@ -70,7 +75,7 @@ static CH_WAITS struct base_status on_forwarded(void *self, struct ch_call *call
                                                 const void *request, void **reply)
 {
     const struct tab_forwarded *forwarded = self;
-    return tab_forward(forwarded->server, forwarded->method, request,
+    return tab_forward(forwarded->server, forwarded->method, request, ch_call_is_front(call),
                        tab_call_deadline(forwarded->server, call), ch_call_arena(call), reply);
 }
 

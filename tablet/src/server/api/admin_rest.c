@@ -124,7 +124,7 @@ static CH_WAITS struct base_status run(void *self, const struct ch_method *metho
                                        struct base_arena *arena, void **reply)
 {
     struct tab_server *server = self;
-    return tab_forward(server, method, request, ch_in(server->env, TAB_CALL_TIMEOUT_S * CH_S),
+    return tab_forward(server, method, request, true, ch_in(server->env, TAB_CALL_TIMEOUT_S * CH_S),
                        arena, reply);
 }
 

@@ -184,7 +184,9 @@ static CH_WAITS struct base_status send_change(struct tab_change_reader *reader,
         BASE_TRY(tab_change_mutations_next(&mutations, &reader->message, &change));
         if (first) {
             change.type = RESPONSE(DATA_CHANGE__TYPE__USER);
-            change.source_cluster_id = ch_data_str(reader->server->cell);
+            /* An instance that was never created has one cluster, named after the cell. */
+            ProtobufCBinaryData cluster = reader->schema->meta->cluster;
+            change.source_cluster_id = cluster.len ? cluster : ch_data_str(reader->server->cell);
             change.row_key = ch_data_of(point.row);
             change.commit_timestamp = tab_timestamp(point.time_us, &reader->message);
         }

@@ -352,7 +352,7 @@ static CH_WAITS struct base_status announce(struct round *round)
     BASE_TRY(tab_forward(state->server,
                          &strata__tablet__v1__tabletmaster__service
                               .methods[STRATA__TABLET__V1__TABLETMASTER__MARK_VIEW_FILLED],
-                         &request, tab_state_deadline(state), &round->arena, &reply));
+                         &request, false, tab_state_deadline(state), &round->arena, &reply));
     round->m->announced = true;
     return BASE_STATUS_OK;
 }

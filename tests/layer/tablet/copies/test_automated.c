@@ -57,6 +57,48 @@ Test(automated, a_backup_is_made_each_day)
     story_run(daily_story, 1, NULL, NULL);
 }
 
+static CH_WAITS Google__Bigtable__Admin__V2__Table *shown(const char *id)
+{
+    return ASK(ADMIN(GET_TABLE), "{'name':'" CELL_INSTANCE "/tables/%s'}", id);
+}
+
+static CH_WAITS void settings_story(void)
+{
+    static const char disabled[] =
+        "'automatedBackupPolicy':{'retentionPeriod':'259200s','disabled':true}";
+    raise_level();
+    cr_assert_eq(update(disabled, "automatedBackupPolicy"), BASE_OK);
+    cr_assert(!shown("t")->automated_backup_config_case, "an older master would follow it");
+    set_level("8");
+    pass_time(30 * CH_S);
+    cr_assert_eq(update(disabled, "automatedBackupPolicy"), BASE_OK);
+    cr_assert(shown("t")->automated_backup_policy->disabled);
+    cr_assert_null(shown("t")->effective_automated_backup_policy);
+    cr_assert_eq(backups_after(25), 0);
+
+    static const char hot[] =
+        "automatedBackupPolicy.disabled,automatedBackupPolicy.keepHotDuration";
+    cr_assert_eq(update("'automatedBackupPolicy':{'keepHotDuration':'259201s'}", hot),
+                 BASE_INVALID_ARGUMENT);
+    cr_assert_eq(update("'automatedBackupPolicy':{'keepHotDuration':'86400s'}", hot), BASE_OK);
+    cr_assert_eq(shown("t")->effective_automated_backup_policy->retention_period->seconds, 259200);
+    const Google__Bigtable__Admin__V2__Backup *made = backups()->backups[0];
+    cr_assert_eq(made->backup_type, GOOGLE__BIGTABLE__ADMIN__V2__BACKUP__BACKUP_TYPE__HOT);
+    cr_assert_eq(made->hot_to_standard_time->seconds, made->start_time->seconds + 86400);
+
+    await_operation(ASK(ADMIN(RESTORE_TABLE),
+                        "{'parent':'" CELL_INSTANCE
+                        "','tableId':'u','backup':'%.*s','table':{" POLICY
+                        "},'updateMask':'automatedBackupPolicy'}",
+                        BASE_FMT(made->name)));
+    cr_assert_eq(backups()->n_backups, 2, "the restored table follows its policy at once");
+}
+
+Test(automated, a_policy_can_be_disabled_be_hot_and_come_with_a_restore)
+{
+    story_run(settings_story, 1, NULL, NULL);
+}
+
 static const char *damaged;
 
 static CH_WAITS void damage_story(void)
