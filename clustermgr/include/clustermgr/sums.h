@@ -29,6 +29,8 @@ struct base_status clu_sums_init(struct clu_sums *sums, const clu_sum_request *r
                                  struct base_arena *arena) BASE_MUST_CHECK;
 /* Finds or makes the row with these values of `by`, which are copied. NULL: the table is full. */
 clu_sum_row *clu_sums_row(struct clu_sums *sums, const ProtobufCBinaryData *labels);
+/* Notes that there are samples of a step, from `late_us` after its beginning. */
+void clu_sums_observe(struct clu_sums *sums, size_t step, int64_t late_us);
 void clu_sums_add(clu_sum_step *step, double value);
 void clu_sums_add_bucket(struct clu_sums *sums, clu_sum_step *step, uint64_t bucket, double count);
 void clu_sums_add_step(struct clu_sums *sums, clu_sum_step *step, const clu_sum_step *more);

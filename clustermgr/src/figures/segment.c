@@ -239,7 +239,7 @@ void clu_segment_sum(struct base_bytes bytes, struct clu_query *query)
         scan.first = MAX(0, scan.record.begin_us / step_us);
         scan.last = MIN(steps - 1, (scan.record.end_us - 1) / step_us);
         for (int64_t at = scan.first; at <= scan.last; at++)
-            query->sums.table->observed[at] = true;
+            clu_sums_observe(&query->sums, (size_t)at, scan.record.begin_us - at * step_us);
         points_add(&scan);
     }
     base_buf_free(&scan.series);

@@ -43,6 +43,8 @@ struct base_status clu_sums_init(struct clu_sums *sums, const clu_sum_request *r
     *sums = (struct clu_sums){ request, CLU_NEW(arena, Sums, sums), arena };
     sums->table->n_observed = request->steps;
     sums->table->observed = BASE_NEW_ARRAY(arena, protobuf_c_boolean, request->steps);
+    sums->table->n_late_us = request->steps;
+    sums->table->late_us = BASE_NEW_ARRAY(arena, int64_t, request->steps);
     return BASE_STATUS_OK;
 }
 
@@ -113,6 +115,16 @@ clu_sum_row *clu_sums_row(struct clu_sums *sums, const ProtobufCBinaryData *labe
     return table->rows[low] = row_new(sums, labels);
 }
 
+void clu_sums_observe(struct clu_sums *sums, size_t step, int64_t late_us)
+{
+    CLU_PB(Sums) *table = sums->table;
+
+    BASE_ASSERT(step < table->n_observed);
+    if (!table->observed[step] || late_us < table->late_us[step])
+        table->late_us[step] = late_us < 0 ? 0 : late_us;
+    table->observed[step] = true;
+}
+
 void clu_sums_add(clu_sum_step *step, double value)
 {
     step->filled = true;
@@ -165,7 +177,8 @@ bool clu_sums_merge(struct clu_sums *sums, const CLU_PB(Sums) * more)
     sums->table->gauge |= more->gauge;
     sums->table->histogram |= more->histogram;
     for (size_t at = 0; at < steps; at++)
-        sums->table->observed[first + at] |= more->observed[at];
+        if (more->observed[at])
+            clu_sums_observe(sums, first + at, at < more->n_late_us ? more->late_us[at] : 0);
     for (size_t i = 0; i < more->n_rows; i++) {
         clu_sum_row *row = clu_sums_row(sums, more->rows[i]->labels);
 

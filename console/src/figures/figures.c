@@ -26,13 +26,15 @@ static clu_sum_request request_of(const CONSOLE_PB(GetFiguresRequest) * asked,
     return request;
 }
 
-static double value_of(const struct clu_sums *sums, const clu_sum_row *row, size_t at)
+static double value_of(const struct console__survey *survey, const struct clu_sums *sums,
+                       const clu_sum_row *row, size_t at)
 {
     const clu_sum_step *step = row->steps[at];
 
     if (sums->table->gauge)
         return step->filled ? step->value : NAN;
-    return sums->table->observed[at] ? step->value * 1e6 / (double)sums->request->step_us : NAN;
+    return sums->table->observed[at] ? step->value / console__survey_seconds(survey, sums, at)
+                                     : NAN;
 }
 
 static double *quantiles_of(const clu_sum_row *row, double q, struct base_arena *arena)
@@ -50,7 +52,8 @@ static ProtobufCBinaryData text_of(ProtobufCBinaryData label, struct base_arena 
     return ch_data_str(base_bytes_show(arena, ch_bytes_of(label), 4 * label.len + 1));
 }
 
-static CONSOLE_PB(Series) * series_of(const struct clu_sums *sums, const clu_sum_row *row)
+static CONSOLE_PB(Series) * series_of(const struct console__survey *survey,
+                                      const struct clu_sums *sums, const clu_sum_row *row)
 {
     struct base_arena *arena = sums->arena;
     CONSOLE_PB(Series) *series = CONSOLE_NEW(arena, Series, series);
@@ -65,7 +68,7 @@ static CONSOLE_PB(Series) * series_of(const struct clu_sums *sums, const clu_sum
     series->n_values = row->n_steps;
     series->values = BASE_NEW_ARRAY(arena, double, row->n_steps);
     for (size_t at = 0; at < row->n_steps; at++)
-        series->values[at] = value_of(sums, row, at);
+        series->values[at] = value_of(survey, sums, row, at);
     if (!sums->table->histogram)
         return series;
     series->n_p50 = series->n_p99 = series->n_p999 = row->n_steps;
@@ -90,11 +93,13 @@ struct base_status console_get_figures(struct console_cell *cell,
     reply->times = BASE_NEW_ARRAY(arena, double, request.steps);
     for (uint32_t left = request.steps; left > 0; left--)
         reply->times[reply->n_times++] = (double)(end_us - (left - 1) * request.step_us) / 1e6;
-    if (survey.gap) /* the hours that are not kept were not idle */
-        request.step_us = MIN(request.step_us, CLU_HISTORY_S * 1000000LL);
+    reply->n_observed_seconds = request.steps;
+    reply->observed_seconds = BASE_NEW_ARRAY(arena, double, request.steps);
+    for (size_t at = 0; at < request.steps; at++)
+        reply->observed_seconds[at] = console__survey_seconds(&survey, &sums, at);
     reply->series = BASE_NEW_ARRAY(arena, CONSOLE_PB(Series) *, sums.table->n_rows);
     for (size_t i = 0; i < sums.table->n_rows; i++)
-        reply->series[reply->n_series++] = series_of(&sums, sums.table->rows[i]);
+        reply->series[reply->n_series++] = series_of(&survey, &sums, sums.table->rows[i]);
     reply->silent = console__survey_silent(&survey, &reply->n_silent);
     reply->gap = ch_data_str(survey.gap ? survey.gap : "");
     *out = reply;

@@ -19,6 +19,9 @@ struct base_status console__survey_begin(struct console__survey *survey) CH_WAIT
 struct base_status console__survey_sum(struct console__survey *survey,
                                        const clu_sum_request *request,
                                        struct clu_sums *sums) CH_WAITS BASE_MUST_CHECK;
+/* The seconds by which to divide a step's count to get its rate. */
+double console__survey_seconds(const struct console__survey *survey, const struct clu_sums *sums,
+                               size_t step);
 /* The names of the machines whose part is missing. */
 ProtobufCBinaryData *console__survey_silent(const struct console__survey *survey, size_t *count);
 

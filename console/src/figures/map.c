@@ -3,7 +3,6 @@
  * An edge shows what its caller saw, because only the caller knows of a call that never arrived.
  * The edges of clients show what the front doors saw. The method tells the callee's job. */
 #include <math.h>
-#include <sys/param.h>
 
 #include "figures_int.h"
 
@@ -152,9 +151,10 @@ static const struct source {
     { "strata_blockstore_append_ns", appends_note, .method = APPEND },
 };
 
+/* Sets *observed_s to the part of `seconds` that the samples cover. */
 static CH_WAITS struct base_status source_read(struct console__survey *survey,
                                                const struct source *source, uint32_t seconds,
-                                               struct clu_sums *map)
+                                               struct clu_sums *map, double *observed_s)
 {
     ProtobufCBinaryData by[] = { ch_data_str("job"), ch_data_str("method"),
                                  ch_data_str(source->detail ? source->detail : "none") };
@@ -168,6 +168,7 @@ static CH_WAITS struct base_status source_read(struct console__survey *survey,
     request.steps = 1;
     request.step_us = seconds * 1000000LL;
     BASE_TRY(console__survey_sum(survey, &request, &sums));
+    *observed_s = console__survey_seconds(survey, &sums, 0);
     for (size_t i = 0; i < sums.table->n_rows; i++) {
         const clu_sum_row *row = sums.table->rows[i];
         const char *job = base_bytes_cstr(arena, ch_bytes_of(row->labels[0]));
@@ -186,8 +187,7 @@ static CH_WAITS struct base_status source_read(struct console__survey *survey,
     return clu_sums_check(map);
 }
 
-static CONSOLE_PB(Edge) *
-    edge_of(const clu_sum_row *row, uint32_t seconds, struct base_arena *arena)
+static CONSOLE_PB(Edge) * edge_of(const clu_sum_row *row, double seconds, struct base_arena *arena)
 {
     CONSOLE_PB(Edge) *edge = CONSOLE_NEW(arena, Edge, edge);
 
@@ -218,14 +218,13 @@ struct base_status console_get_map(struct console_cell *cell,
     BASE_TRY(clu_sums_init(&map, &shape, arena));
     BASE_TRY(console__survey_begin(&survey));
     for (size_t i = 0; i < COUNT(sources); i++)
-        BASE_TRY(source_read(&survey, &sources[i], request->seconds, &map));
-    uint32_t seconds =
-        survey.gap ? MIN(request->seconds, (uint32_t)CLU_HISTORY_S) : request->seconds;
+        BASE_TRY(
+            source_read(&survey, &sources[i], request->seconds, &map, &reply->observed_seconds));
     /* The rows are sorted, so an edge's methods follow it. */
     CONSOLE_PB(Edge) **all = BASE_NEW_ARRAY(arena, CONSOLE_PB(Edge) *, map.table->n_rows);
     reply->edges = BASE_NEW_ARRAY(arena, CONSOLE_PB(Edge) *, map.table->n_rows);
     for (size_t i = 0; i < map.table->n_rows; i++) {
-        all[i] = edge_of(map.table->rows[i], seconds, arena);
+        all[i] = edge_of(map.table->rows[i], reply->observed_seconds, arena);
         if (all[i]->method.len) {
             reply->edges[reply->n_edges - 1]->n_methods++;
         } else {

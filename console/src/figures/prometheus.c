@@ -158,7 +158,7 @@ static void series_add(const struct range *range, const json_t *series, struct c
         if (!point_read(range, json_array_get(points, i), &at, &value))
             continue;
         value *= sums->table->gauge ? 1 : range->step_s;
-        sums->table->observed[at] = true;
+        clu_sums_observe(sums, at, 0);
         if (*le)
             clu_sums_add_bucket(sums, row->steps[at], bits, value);
         if (!*le || bits == BITS_MAX)
@@ -192,7 +192,7 @@ static void scrapes_note(const struct range *range, const json_t *result, struct
 
     for (size_t i = 0; i < json_array_size(points); i++)
         if (point_read(range, json_array_get(points, i), &at, &value))
-            sums->table->observed[at] = true;
+            clu_sums_observe(sums, at, 0);
 }
 
 struct base_status console__prometheus_sum(struct console_cell *cell, const char *url,

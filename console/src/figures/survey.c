@@ -4,7 +4,7 @@
 
 #include <sys/param.h>
 
-enum { SIDE_BY_SIDE = 32 };
+enum { SIDE_BY_SIDE = 32, RATE_MIN_S = 15 };
 
 struct round {
     struct console__survey *survey;
@@ -93,6 +93,19 @@ struct base_status console__survey_sum(struct console__survey *survey,
     ch_gather_many("ask agents", MIN(survey->machines->n_machines, (size_t)SIDE_BY_SIDE), asker_run,
                    &round);
     return base_failed(round.refusal) ? round.refusal : clu_sums_check(sums);
+}
+
+/* The time before the first sample was not idle, so it does not count. But the first seconds of a
+ * cluster are all work of its start, which would look like overload if it stood alone. */
+double console__survey_seconds(const struct console__survey *survey, const struct clu_sums *sums,
+                               size_t step)
+{
+    double whole = (double)sums->request->step_us / 1e6;
+    double observed = whole - (double)sums->table->late_us[step] / 1e6;
+
+    if (survey->gap) /* An agent of 1.5.0 does not say when its samples begin. */
+        observed = MIN(observed, CLU_HISTORY_S);
+    return MAX(observed, MIN(whole, RATE_MIN_S));
 }
 
 ProtobufCBinaryData *console__survey_silent(const struct console__survey *survey, size_t *count)

@@ -9,14 +9,14 @@ const figures = async line => JSON.parse(await strata('figures', ...line.split('
 const edge = async (from, to) => JSON.parse(await strata('map', '--last', '1h', '--json')).edges.find(one => one.from === from && one.to === to);
 const near = (value, wanted, factor) => assert(value <= wanted * factor && value >= wanted / factor, `${value} is not near ${wanted}`);
 const datastore = new Datastore({ projectId: 'figures' }), key = datastore.key(['Thing', 'a']);
-const LOOKUP = 'google.datastore.v1.Datastore/Lookup', MACHINES = ['m1', 'm2', 'm3'], HOUR = 3600, KEPT_HOURS = 6, LOOKUPS = 201;
+const LOOKUP = 'google.datastore.v1.Datastore/Lookup', MACHINES = ['m1', 'm2', 'm3'], HOUR = 3600, LOOKUPS = 201;
 
 const restLookup = async keys => (await fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/projects/figures:lookup`,
   { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ keys }) })).json();
 
 async function lookups(hours) {
-  const { series: [{ values, p50 }], gap } = await figures(`strata_front_latency_ns --where method=${LOOKUP} --last ${hours}h`);
-  return { count: Math.round(values[0] * (gap ? KEPT_HOURS : hours) * HOUR), median: p50[0] };
+  const { series: [{ values, p50 }], observedSeconds } = await figures(`strata_front_latency_ns --where method=${LOOKUP} --last ${hours}h`);
+  return { count: Math.round(values[0] * observedSeconds[0]), median: p50[0] };
 }
 
 // From 12 to 10 hours ago, the cell took 5 lookups a second.
@@ -38,8 +38,11 @@ async function agents() {
       assert(found.rate > 0 && found.p50Ns > 0 && found.p99Ns >= found.p50Ns, JSON.stringify(found));
     }
     const method = async (from, to, name) => (await edge(from, to)).methods.find(one => one.method.endsWith(name));
-    const lookup = await method('clients', 'queryserver', LOOKUP), watch = await method('clusteragent', 'clustermaster', '/WatchAssignments');
-    assert.deepStrictEqual([Math.round(lookup.rate * HOUR), lookup.errors], [LOOKUPS, undefined]);
+    const { edges, observedSeconds } = JSON.parse(await strata('map', '--last', '1h', '--json'));
+    const lookup = edges.find(({ from, to }) => from === 'clients' && to === 'queryserver').methods.find(one => one.method === LOOKUP);
+    const watch = await method('clusteragent', 'clustermaster', '/WatchAssignments');
+    assert(observedSeconds < HOUR / 2, 'the cluster is younger');
+    assert.deepStrictEqual([Math.round(lookup.rate * observedSeconds), lookup.errors], [LOOKUPS, undefined]);
     assert(watch.rate > 0 && !watch.p50Ns);
     assert((await method('txserver', 'txserver', '/Deliver')).rate > 0);
     assert((await figures('strata_rpc_client_calls_total --where code=NOT_LEADER --last 1h')).series);
@@ -76,8 +79,8 @@ async function older(prometheus) {
   await check('older steps come from Prometheus, newer ones from the agents', async () => {
     assert.match((await halfDay()).gap, /strata prometheus/);
     await strata('prometheus', 'set', `${prometheus.url}/`);
-    const { series: [{ values }], gap } = await halfDay();
-    const counts = values.map(value => Math.round(value * HOUR));
+    const { series: [{ values }], gap, observedSeconds } = await halfDay();
+    const counts = values.map((value, i) => Math.round(value * observedSeconds[i]));
     assert.deepStrictEqual([gap, counts[0], ...counts.slice(3)], [undefined, 5 * HOUR, ...Array(8).fill(NaN), LOOKUPS]);
     assert.strictEqual((await figures('up --where job="}\\ --last 7h')).gap, undefined);
   });

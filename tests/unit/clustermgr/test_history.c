@@ -121,6 +121,7 @@ STORY(steps_share_the_samples_that_they_cut)
     for (size_t at = 0; at < 10; at++) {
         cr_assert_eq(table->observed[at], at > 0);
         cr_assert_eq(lround(table->rows[0]->steps[at]->value), at == 0 ? 0 : at == 1 ? 4 : 7);
+        cr_assert_eq(lround((double)table->late_us[at] / 1e6), at == 1 ? 3 : 0);
     }
 }
 
