@@ -40,6 +40,7 @@ void ch__trace_setup(struct ch_env *env, const char *process,
     BASE_ASSERT(!env->ext[CH_EXT_TRACE]);
     struct tracer *tracer = ch__env_ext(env, CH_EXT_TRACE, sizeof(*tracer), tracer_free);
     *tracer = (struct tracer){ process, settings, ch_random(env) };
+    tracer->kept.began = ch_now(env);
 }
 
 const char *ch_trace_process(struct ch_env *env)

@@ -58,6 +58,7 @@ struct ch__kept {
         uint64_t first, next;
     } rings[CH__KEPT_REASONS];
     struct ch_cond grown;
+    ch_time began;
 };
 /* Only after the setup. A trace is borrowed until a wait. */
 struct ch__kept *ch__trace_kept(struct ch_env *env);

@@ -3,7 +3,9 @@
 #include "traces.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "base/mentions.h"
 #include "rpc/rpc_server_int.h"
 
 typedef Strata__Chassis__V1__Span span_t;
@@ -57,12 +59,11 @@ static bool is_wanted(const struct ch__kept_trace *trace,
     if ((request->id.len && !base_bytes_eq(ch_bytes_of(request->id), base_bytes(trace->id, 16))) ||
         (request->seconds && age > request->seconds * CH_S) ||
         (request->failed && !trace->failed) || (request->from_clients && !trace->front) ||
-        (request->project.len && !base_bytes_eq(ch_bytes_of(request->project), project)))
+        (request->project.len && (request->project.len != project.len ||
+                                  !base_bytes_mentions(project, ch_bytes_of(request->project)))))
         return false;
     for (size_t i = 0; i < request->n_mentions; i++)
-        if (request->mentions[i].len &&
-            !memmem(trace->spans.data, trace->spans.len, request->mentions[i].data,
-                    request->mentions[i].len))
+        if (!base_bytes_mentions(trace->spans, ch_bytes_of(request->mentions[i])))
             return false;
     for (size_t i = 0; i < request->n_parents; i++)
         if (request->parents[i] == trace->parent)
@@ -74,6 +75,21 @@ static int slowest_first(const void *a, const void *b)
 {
     const struct ch__kept_trace *const *x = a, *const *y = b;
     return ((*x)->duration < (*y)->duration) - ((*x)->duration > (*y)->duration);
+}
+
+/* The sampled traces do not count, because they are never complete. */
+static ch_time complete_for(struct ch_env *env, int64_t now_unix_ns)
+{
+    const struct ch__kept *kept = ch__trace_kept(env);
+    ch_time complete = ch_now(env) - kept->began;
+    for (int reason = CH__KEPT_SLOW; reason <= CH__KEPT_FAILED; reason++) {
+        const struct ch__kept_ring *ring = &kept->rings[reason];
+        if (ring->first == 0) /* It has dropped none. */
+            continue;
+        const struct ch__kept_trace *oldest = ring->traces[ring->first % CH__KEPT_MAX];
+        complete = MIN(complete, now_unix_ns - oldest->start_unix_ns - oldest->duration);
+    }
+    return MAX(complete, 1);
 }
 
 Strata__Chassis__V1__FindTracesReply *ch__traces_find(
@@ -94,6 +110,7 @@ Strata__Chassis__V1__FindTracesReply *ch__traces_find(
 
     Strata__Chassis__V1__FindTracesReply *reply = CH_MESSAGE(
         arena, Strata__Chassis__V1__FindTracesReply, strata__chassis__v1__find_traces_reply);
+    reply->complete_ns = complete_for(env, now);
     reply->traces = BASE_NEW_ARRAY(arena, Strata__Chassis__V1__Trace *, limit);
     for (size_t i = 0; i < count && reply->n_traces < limit; i++)
         if ((reply->traces[reply->n_traces] = ch__trace_decode(found[i], arena)))

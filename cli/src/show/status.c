@@ -227,6 +227,9 @@ static CH_WAITS int events_show(struct cli *cli, const struct cli_args *args)
         return cli_fail(cli, status);
     if (json)
         return cli_json_print(cli, reply);
+    for (size_t i = 0; i < reply->n_silent; i++)
+        fprintf(stderr, "strata: the list is incomplete: %.*s does not answer\n",
+                BASE_FMT(reply->silent[i]));
     cli_table_init(&table, &cli->arena, 4, heads);
     for (size_t i = reply->n_events; i-- > 0;) { /* the newest stands next to the prompt */
         const CONSOLE_PB(Event) *event = reply->events[i];

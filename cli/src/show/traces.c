@@ -61,6 +61,8 @@ static CH_WAITS int slow_show(struct cli *cli, const struct cli_args *args)
         console_list_traces(cli_observed(cli), &request, &cli->arena, &reply);
     if (base_failed(status))
         return cli_fail(cli, status);
+    if (reply->incomplete.len && !json)
+        fprintf(stderr, "strata: the list is incomplete: %.*s\n", BASE_FMT(reply->incomplete));
     if (!reply->n_spans)
         cli_missing_note(cli, cli_str(cli, request.project), NULL);
     if (json)

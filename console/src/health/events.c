@@ -37,6 +37,20 @@ static bool decision_unwrap(PROCESS_PB(Event) * event)
     return true;
 }
 
+static void silent_note(const struct console_census *census, PROCESS_PB(ListEventsReply) * *told,
+                        struct base_arena *arena, CONSOLE_PB(ListEventsReply) * out)
+{
+    const Strata__Clustermgr__V1__ListMachinesReply *all = census->machines;
+
+    out->silent = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, all->n_machines + census->count);
+    for (size_t i = 0; i < all->n_machines; i++)
+        if (!all->machines[i]->up)
+            out->silent[out->n_silent++] = all->machines[i]->name;
+    for (size_t i = 0; i < census->count; i++)
+        if (!told[i])
+            out->silent[out->n_silent++] = ch_data_str(census->processes[i].name);
+}
+
 struct base_status console_list_events(struct console_cell *cell,
                                        const CONSOLE_PB(ListEventsRequest) * request,
                                        struct base_arena *arena,
@@ -58,6 +72,7 @@ struct base_status console_list_events(struct console_cell *cell,
             if (!request->scaling || decision_unwrap(told[i]->events[k]))
                 out->events[out->n_events++] =
                     event_of(told[i]->events[k], census.processes[i].name, arena);
+    silent_note(&census, told, arena, out);
     qsort(out->events, out->n_events, sizeof(*out->events), newest_first);
     out->n_events =
         MIN(out->n_events, request->limit ? MIN(request->limit, EVENTS_MAX) : EVENTS_USUAL);

@@ -1,6 +1,8 @@
 /* traces.c: finds traces in the processes that keep them (see console/traces.h). */
 #include <stdlib.h>
 
+#include "base/mentions.h"
+#include "gaps.h"
 #include "waterfall.h"
 
 typedef Strata__Chassis__V1__Span span_t;
@@ -17,6 +19,7 @@ struct found {
     size_t count;
     ProtobufCBinaryData *silent;
     size_t silent_count;
+    void **replies; /* one for each process of the census; NULL: it was silent */
 };
 
 /* Asks the processes of found->census. The last part has a NULL span. */
@@ -26,6 +29,7 @@ static CH_WAITS void find(struct console_cell *cell, const find_t *request,
     void **replies = console_ask_all(cell, &found->census, NULL,
                                      strata__chassis__v1__tracer__service.methods, request, arena);
 
+    found->replies = replies;
     found->parts = BASE_NEW_ARRAY(arena, struct part, found->census.count * request->limit + 1);
     found->silent = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, found->census.count);
     for (size_t p = 0; p < found->census.count; p++) {
@@ -126,7 +130,7 @@ static CH_WAITS void complete(struct console_cell *cell, const struct found *fou
 
 static bool has(ProtobufCBinaryData text, ProtobufCBinaryData part)
 {
-    return !part.len || (text.len && memmem(text.data, text.len, part.data, part.len));
+    return base_bytes_mentions(ch_bytes_of(text), ch_bytes_of(part));
 }
 
 /* The slowest call of the method that the job served. `call` is the span's parent, or itself. */
@@ -175,6 +179,8 @@ struct base_status console_list_traces(struct console_cell *cell,
 
     CONSOLE_PB(ListTracesReply) *list = *reply =
         CONSOLE_NEW(arena, ListTracesReply, list_traces_reply);
+    list->incomplete =
+        ch_data_str(console__trace_gaps(&found.census, found.replies, request, arena));
     list->spans = BASE_NEW_ARRAY(arena, CONSOLE_PB(Span) *, wanted.limit);
     for (const struct part *part = found.parts; part->span && list->n_spans < wanted.limit; part++)
         list->spans[list->n_spans++] =

@@ -133,12 +133,14 @@ static CH_WAITS void flood(struct echo *t)
                       ch_sleep_until(t->env, ch_in(t->env, i == 7000 ? 100 * CH_S : CH_MS)));
     cr_assert_leq(ch_spans()->len, CH_SPANS_BYTES_MAX);
     cr_assert(end(t, BASE_OK));
+    cr_assert_geq(kept(t)->complete_ns, 100 * CH_S);
     for (int i = 0; i < 3 * CH__KEPT_MAX; i++) {
         begin(t, "");
         cr_assert(end(t, BASE_ABORTED));
     }
     const struct ch__kept_ring *failed = &ch__trace_kept(t->env)->rings[CH__KEPT_FAILED];
     cr_assert_eq(failed->next - failed->first, CH__KEPT_MAX);
+    cr_assert_lt(kept(t)->complete_ns, CH_S); /* The dropped failures are that recent. */
     const span_t *root = kept(t)->traces[0]->root;
     size_t found = 0;
     for (size_t i = 0; i < root->n_children; i++)
