@@ -3,6 +3,7 @@
  * is only a warning, because the observer may be the slow one. */
 #include <inttypes.h>
 
+#include "chassis/scaling.h"
 #include "verdict.h"
 
 #define TASK(STATE) STRATA__CLUSTERMGR__V1__TASK_STATE__TASK_##STATE
@@ -106,18 +107,22 @@ static bool has_task(const struct verdict *v, const machine_proto *machine, cons
     return false;
 }
 
-/* Masters stay where they are, because callers know their addresses. NULL: the machine has none. */
-static const char *masters_advice(struct verdict *v, const machine_proto *machine)
+/* Masters stay where they are, because callers know their addresses. */
+static const char *down_advice(struct verdict *v, const machine_proto *machine)
 {
     bool cluster = has_clustermaster(v, machine), block = has_task(v, machine, "blockmaster");
     const char *name = STR(v, machine->name);
+    bool local = ch_share_cores(TEXT(v, "%s:0", STR(v, machine->address)), "127.0.0.1:0");
+    const char *start =
+        local ? TEXT(v, "start %s again with `strata machine start %s`", name, name)
+              : TEXT(v, "start %s again, with `systemctl start strata` on its host", name);
 
     if (!cluster && !block)
-        return NULL;
+        return start;
     return TEXT(v,
-                "start %s again, or if it is lost for good, run `strata machine replace %s`; only "
+                "%s, or if it is lost for good, run `strata machine replace %s`; only "
                 "a command replaces its %s",
-                name, name,
+                start, name,
                 cluster && block ? "clustermaster and blockmaster"
                 : cluster        ? "clustermaster"
                                  : "blockmaster");
@@ -137,8 +142,7 @@ static void machine_judge(struct verdict *v, const machine_proto *machine)
         return;
     if (!machine->up)
         SAY(v, "machine_down", planned ? NOTE : WARNING, name, TEXT(v, "machine %s is down", name),
-            cause, "strata machine list", page,
-            .advice = planned ? NULL : masters_advice(v, machine));
+            cause, "strata machine list", page, .advice = planned ? NULL : down_advice(v, machine));
     else if (is_silent(v->seen, name))
         silent_machine_say(v, name, page);
 }

@@ -188,6 +188,10 @@ Test(verdict, names_the_command_that_replaces_a_lost_master)
     well_cell(3);
     last_machine_dies(TASK(LOST));
     cr_assert(verdict() && !strstr(LIMIT(advice), "machine replace"));
+    seen.census.machines->machines[2]->address = ch_data_str("10.0.0.3");
+    SAYS(advice, "start m2 again, with `systemctl start strata` on its host");
+    seen.census.machines->machines[2]->address = ch_data_str("127.0.0.3");
+    SAYS(advice, "start m2 again with `strata machine start m2`");
     seen.census.tasks->tasks[2]->job = ch_data_str("blockmaster");
     SAYS(advice, "run `strata machine replace m2`; only a command replaces its blockmaster");
 }
