@@ -24,6 +24,7 @@ static const struct {
     { "/strata.clustermgr.v1.Roster/Enroll", CH_AUDIT_ANYBODY },
     { "/strata.clustermgr.v1.Roster/Renew", CH_AUDIT_ANYBODY },
     { "/strata.clustermgr.v1.Versions/PutProgram", CH_AUDIT_NEVER }, /* InstallVersion follows */
+    { "/strata.clustermgr.v1.Agent/Drain", CH_AUDIT_NEVER }, /* its handler records by itself */
     { "/google.datastore.v1.Datastore/Commit", CH_AUDIT_EDITS },
     /* Data. */
     { "/google.datastore.v1.Datastore/", CH_AUDIT_NEVER },
@@ -76,7 +77,7 @@ static const char scalars[] =
     " table_id instance_id cluster_id app_profile_id authorized_view_id logical_view_id backup_id"
     " materialized_view_id backup source_table source_backup kind kinds collection_ids id index"
     " machine host server family"
-    " shard start_order mode signal tasks paths drop lose_data dry_run delete_all_data_from_table"
+    " shard mode signal tasks paths drop lose_data dry_run delete_all_data_from_table"
     " arguments ";
 static const char messages[] =
     " spec table column_families modifications create update instance cluster app_profile"
@@ -315,8 +316,6 @@ static bool request_add(struct description *d, const struct ch_audit_call *call)
         mutations_add(d, call);
     if (rule == CH_AUDIT_ANYBODY)
         newcomer_add(d, call);
-    if (strcmp(path, "/strata.clustermgr.v1.Agent/Drain") == 0 && call->reply)
-        return slot_named(call->reply, "stopped", PROTOBUF_C_TYPE_UINT32) != NULL;
     if (strcmp(path, "/strata.chassis.v1.Pages/Post") == 0) {
         setting_add(d, bytes_named(call->request, "query"));
         page_outcome_take(d, call->reply);

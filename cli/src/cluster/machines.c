@@ -588,6 +588,9 @@ static CH_WAITS int machine_replace(struct cli *cli, const struct cli_args *args
 
 static CH_WAITS int machine_stop(struct cli *cli, const struct cli_args *args)
 {
+    enum { ANNOUNCE_MS = 1000 }; /* The clustermasters may be down already. */
+
+    cli_announce_within(cli, args, ANNOUNCE_MS); /* No server hears of --kill otherwise. */
     return cli_machine_stop(cli, args->words[0], cli_has(args, "--kill"));
 }
 

@@ -8,6 +8,11 @@ enum { ANNOUNCE_MS = 3000 };
 
 void cli_announce(struct cli *cli, const struct cli_args *args)
 {
+    cli_announce_within(cli, args, ANNOUNCE_MS);
+}
+
+void cli_announce_within(struct cli *cli, const struct cli_args *args, int64_t timeout_ms)
+{
     CLI_NAMES_PB(AnnounceRequest) request = STRATA__CHASSIS__V1__ANNOUNCE_REQUEST__INIT;
     const char *line = "";
     void *reply;
@@ -25,5 +30,5 @@ void cli_announce(struct cli *cli, const struct cli_args *args)
     /* The log fails open, and a cluster below feature level 4 has none. */
     base_status_drop(cli_master_call(
         cli, &strata__chassis__v1__audit__service.methods[STRATA__CHASSIS__V1__AUDIT__ANNOUNCE],
-        &request, ANNOUNCE_MS, &reply));
+        &request, timeout_ms, &reply));
 }

@@ -144,6 +144,7 @@ struct base_status cli_master_call(struct cli *cli, const struct ch_method *meth
                                    void *reply) CH_WAITS BASE_MUST_CHECK;
 /* Records the command and its arguments, which must hold no secret, in the audit log. */
 void cli_announce(struct cli *cli, const struct cli_args *args) CH_WAITS;
+void cli_announce_within(struct cli *cli, const struct cli_args *args, int64_t timeout_ms) CH_WAITS;
 /* The node at a path and all below it. _get: *value is empty when there is none. */
 struct base_status cli_names_list(struct cli *cli, const char *path,
                                   CLI_NAMES_PB(ListReply) * *reply) CH_WAITS BASE_MUST_CHECK;

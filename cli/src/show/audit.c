@@ -71,6 +71,15 @@ static const char *subject_text(struct cli *cli, const audit_record *record)
                               : subject;
 }
 
+/* A command announces itself before it begins, so that record says nothing of how it ended. */
+static const char *outcome_text(struct cli *cli, const audit_record *record)
+{
+    bool announced = base_bytes_eq_str(ch_bytes_of(record->action), "Audit.Announce") &&
+                     base_bytes_eq_str(ch_bytes_of(record->outcome), "OK");
+
+    return announced ? "announced" : text(cli, record->outcome);
+}
+
 static void table_print(struct cli *cli, const struct found *found)
 {
     static const char *const heads[] = { "TIME",   "WHO",     "FROM",    "VIA",
@@ -85,7 +94,7 @@ static void table_print(struct cli *cli, const struct found *found)
             &table, (const char *[]){ cli_time_text(cli, (uint64_t)record->time->seconds * 1000000),
                                       text(cli, record->who), text(cli, record->from),
                                       text(cli, record->via), text(cli, record->action),
-                                      text(cli, record->outcome), subject_text(cli, record) });
+                                      outcome_text(cli, record), subject_text(cli, record) });
     }
     if (found->count)
         cli_table_print(&table, stdout);

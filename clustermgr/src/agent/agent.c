@@ -16,6 +16,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "chassis/audit.h"
 #include "chassis/log.h"
 #include "chassis/startup.h"
 #include "chassis/tick.h"
@@ -431,6 +432,19 @@ static CH_WAITS struct base_status signal_task(void *self, struct ch_call *call,
     return ch_process_signal(task->run->process, request->signal);
 }
 
+/* A machine is stopped by a call for each start order. Only the first is recorded, and before any
+ * task stops, because the clustermasters that keep the log may be about to stop too. */
+static CH_WAITS void drain_record(struct clu_agent *agent, struct ch_call *call)
+{
+    struct ch_audit_call facts;
+
+    if (!ch_audit_person(call, &facts))
+        return;
+    facts.resource = agent->common->machine;
+    facts.once = CH_AUDIT_ONCE_PER_CALLER;
+    ch_audit_record(agent->env, &facts, BASE_OK);
+}
+
 static CH_WAITS struct base_status drain(void *self, struct ch_call *call, const void *message,
                                          void **out)
 {
@@ -440,6 +454,7 @@ static CH_WAITS struct base_status drain(void *self, struct ch_call *call, const
     struct clu_agent_task *task;
     bool running = true;
 
+    drain_record(agent, call);
     if (!agent->draining)
         clu__agent_figures_save(agent); /* while the tasks still answer */
     if (!agent->draining || request->start_order < agent->drain_order)
