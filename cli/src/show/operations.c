@@ -82,7 +82,7 @@ static int record_print(struct cli *cli, const struct cli_args *args, const qry_
     return CLI_OK;
 }
 
-/* Index builds have no records. The status has merged what the queryservers say of them. */
+/* Running index builds have no records. The status has merged what the queryservers say of them. */
 static CH_WAITS void builds_print(struct cli *cli)
 {
     CONSOLE_PB(GetStatusRequest) request = STRATA__CONSOLE__V1__GET_STATUS_REQUEST__INIT;

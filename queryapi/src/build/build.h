@@ -114,6 +114,12 @@ void qry_builds_watch(struct qry_server *server);
 struct base_status qry_builds_list(void *self, struct ch_call *call, const void *message,
                                    void **reply) CH_WAITS;
 
+/* ---- ending.c ---- */
+/* Tells operators that a build has ended, by an event and by the record of an operation. `index` is
+ * as it was during the build. `failure` is NULL if the index is ready. */
+void qry_build_tell_end(struct build *b, const struct qry_index *index,
+                        const char *failure) CH_WAITS;
+
 /* ---- indexes.c ---- */
 /* Adds an index unless it is there, and begins to build it. */
 struct base_status qry_index_add(struct qry_request *request, const struct qry_index *index,

@@ -14,14 +14,12 @@
  *    long build is removed only by the next look.
  * 4. A fill writes the row before its last commit. So the row stays, and the work waits, while a
  *    fill owns the database. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "backfill.h"
 #include "base/backoff.h"
 #include "build.h"
 #include "chassis/background.h"
-#include "chassis/event.h"
 #include "foreign_keys.h"
 #include "request/databases.h"
 #include "request/stall.h"
@@ -103,6 +101,8 @@ static CH_WAITS struct base_status change_state(struct build *b, const struct qr
         index.state = to;
         index.failure = failure ? base_bytes_str(failure) : BASE_BYTES_EMPTY;
         status = qry_definitions_store(&b->request, b->definitions, &index, 1);
+        if (!base_failed(status) && found->state == QRY_INDEX_BUILDING && !qry_is_backfill(of->id))
+            qry_build_tell_end(b, found, failure);
         if (!qry_try_again(b->request.server->env, &status, &tries))
             return status;
     }
@@ -137,17 +137,8 @@ static const struct qry_index *choose(const struct build *b)
 static CH_WAITS struct base_status end_build(struct build *b, struct qry_index index,
                                              const char *failure)
 {
-    uint64_t id = index.id;
-    struct ch_env *env = b->request.server->env;
-    if (qry_is_backfill(id))
-        qry_backfill_tell(&b->request, id, failure);
-    else if (failure)
-        ch_event(env, CH_LOG_WARN, "index %" PRIu64 " of %s cannot be built: %s", id, b->database,
-                 failure);
-    else
-        ch_event(env, CH_LOG_INFO,
-                 "the build of index %" PRIu64 " of %s has ended, after %" PRIu64 " entities", id,
-                 b->database, b->progress.entities);
+    if (qry_is_backfill(index.id))
+        qry_backfill_tell(&b->request, index.id, failure);
     return change_state(b, &index, failure ? QRY_INDEX_FAILED : QRY_INDEX_READY, failure);
 }
 

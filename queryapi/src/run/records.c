@@ -1,6 +1,7 @@
 /* records.c: see records.h. */
 #include "records.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -167,6 +168,25 @@ static CH_WAITS struct base_status oldest_expire(struct qry_database d)
     struct txn_page page;
     BASE_TRY(txn_scan(d.txn, d.name, 0, &scan, d.deadline, d.arena, &page));
     return qry_records_expire(d, &page);
+}
+
+struct base_status qry_record_store_ended(struct qry_database operations, qry_record *record)
+{
+    struct base_arena *arena = operations.arena;
+    BASE_ASSERT(!qry_record_runs(record));
+    if (ch_cell_level(operations.env) < LEVEL)
+        return BASE_STATUS_OK;
+    const char *id = base_arena_printf(
+        arena, "%.*s-%08" PRIx32 "%08" PRIx32, BASE_FMT(record->kind),
+        (uint32_t)(record->begun_us / US_A_SECOND), (uint32_t)ch_random(operations.env));
+    record->id = ch_data_str(id);
+    record->details = text_of(arena, base_bytes_cstr(arena, ch_bytes_of(record->details)));
+    record->failure = text_of(arena, base_bytes_cstr(arena, ch_bytes_of(record->failure)));
+    record->updated_us = ch_wall_us(operations.env);
+    struct txn_write write = { .key = qry_record_key(arena, QRY_COMMAND_ROW, BASE_BYTES_EMPTY, id),
+                               .value = ch_proto_bytes(arena, &record->base) };
+    BASE_TRY(qry_database_write(operations, (struct txn_commit){ 0 }, &write, 1));
+    return oldest_expire(operations);
 }
 
 bool qry_cluster_has_level(struct qry_cluster cluster, uint32_t wanted, struct base_arena *arena)

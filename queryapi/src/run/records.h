@@ -4,8 +4,8 @@
  *                    to clients; then perhaps an ExportTrailer (server/transfers.h)
  *   'A' project id   that operation is under way and resumable, from feature level 6 on. It is
  *                    written with the 'O' row, and holds the worker's zone.
- *   'R' "" digits    a command's Record, from feature level 5 on. The digits of its id begin with
- *                    the time, so the oldest come first.
+ *   'R' "" digits    the Record of a command or of an ended index build, from feature level 5 on.
+ *                    The digits of its id begin with the time, so the oldest come first.
  *   'C' project id   somebody wants it cancelled; for a command, 'C' "" digits. This is a row of
  *                    its own, since the others belong to the process that does the work. Its
  *                    value is empty once the work is fenced.
@@ -47,6 +47,11 @@ struct base_status qry_records_delete(struct qry_database operations, const stru
 /* Deletes the records of a page that have expired. */
 struct base_status qry_records_expire(struct qry_database operations,
                                       const struct txn_page *page) CH_WAITS BASE_MUST_CHECK;
+
+/* Stores the record of work that has ended without a run, from feature level 5 on. It sets the id
+ * and updated_us, and makes the texts fit. */
+struct base_status qry_record_store_ended(struct qry_database operations,
+                                          qry_record *record) CH_WAITS BASE_MUST_CHECK;
 
 /* An 'O' row. */
 struct qry_api_row {
