@@ -1,12 +1,19 @@
-/* views.c: the states of materialized views, with users' bytes as text (see console/bigtable.h). */
+/* views.c: the states of materialized views, with users' bytes as text, and the logical views (see
+ * console/bigtable.h). */
 #include "console/bigtable.h"
 #include "escape.h"
+#include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "strata/tablet/v1/views.strata.h"
 
 #define TAB_PB(Type) Strata__Tablet__V1__##Type
 #define LIST_VIEW_STATES \
     (&strata__tablet__v1__views__service.methods[STRATA__TABLET__V1__VIEWS__LIST_VIEW_STATES])
+#define ADMIN_PB(Type) Google__Bigtable__Admin__V2__##Type
+#define LIST_LOGICAL_VIEWS                                          \
+    (&google__bigtable__admin__v2__bigtable_instance_admin__service \
+          .methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__LIST_LOGICAL_VIEWS])
 
+enum { LOGICAL_VIEWS_MAX = 200 };
 /* A server cuts keys at 256 bytes without a mark, so fewer are shown. */
 enum { KEY_SHOWN = 200, ERROR_SHOWN = 500 };
 
@@ -50,15 +57,39 @@ static CONSOLE_PB(View) * view_of(const TAB_PB(ViewState) * state, struct base_a
     return view;
 }
 
+static CH_WAITS struct base_status logical_views_add(struct console_cell *cell, const char *servers,
+                                                     struct base_arena *arena,
+                                                     CONSOLE_PB(ListViewsReply) * list)
+{
+    ADMIN_PB(ListLogicalViewsRequest)
+    all = GOOGLE__BIGTABLE__ADMIN__V2__LIST_LOGICAL_VIEWS_REQUEST__INIT;
+    ADMIN_PB(ListLogicalViewsResponse) * page;
+
+    all.parent = ch_data_str("projects/-/instances/-");
+    all.page_size = LOGICAL_VIEWS_MAX;
+    BASE_TRY(console_call(cell, servers, LIST_LOGICAL_VIEWS, &all, CONSOLE_MASTER_PATIENCE, arena,
+                          &page));
+    list->logical_views = BASE_NEW_ARRAY(arena, CONSOLE_PB(LogicalView) *, page->n_logical_views);
+    for (size_t i = 0; i < page->n_logical_views; i++) {
+        CONSOLE_PB(LogicalView) *view = CONSOLE_NEW(arena, LogicalView, logical_view);
+
+        view->name = page->logical_views[i]->name;
+        view->query = page->logical_views[i]->query;
+        list->logical_views[list->n_logical_views++] = view;
+    }
+    list->more_logical_views = page->next_page_token.len > 0;
+    return BASE_STATUS_OK;
+}
+
 struct base_status console_list_views(struct console_cell *cell,
                                       const CONSOLE_PB(ListViewsRequest) * request,
                                       struct base_arena *arena, CONSOLE_PB(ListViewsReply) * *reply)
 {
     TAB_PB(ListViewStatesRequest) all = STRATA__TABLET__V1__LIST_VIEW_STATES_REQUEST__INIT;
     TAB_PB(ListViewStatesReply) * states;
-    struct base_status status =
-        console_call(cell, base_arena_printf(arena, "/%s/tabletserver", cell->name),
-                     LIST_VIEW_STATES, &all, CONSOLE_PROCESS_PATIENCE, arena, &states);
+    const char *servers = base_arena_printf(arena, "/%s/tabletserver", cell->name);
+    struct base_status status = console_call(cell, servers, LIST_VIEW_STATES, &all,
+                                             CONSOLE_PROCESS_PATIENCE, arena, &states);
     CONSOLE_PB(ListViewsReply) *list = *reply =
         CONSOLE_NEW(arena, ListViewsReply, list_views_reply);
 
@@ -70,5 +101,5 @@ struct base_status console_list_views(struct console_cell *cell,
     list->views = BASE_NEW_ARRAY(arena, CONSOLE_PB(View) *, states->n_views);
     for (size_t i = 0; i < states->n_views; i++)
         list->views[list->n_views++] = view_of(states->views[i], arena);
-    return BASE_STATUS_OK;
+    return request->logical ? logical_views_add(cell, servers, arena, list) : BASE_STATUS_OK;
 }
