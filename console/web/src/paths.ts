@@ -1,9 +1,9 @@
 // The addresses of pages. What a page shows is in its address, so it can be sent to a colleague.
-import { useSearchParams } from 'wouter';
-import { useSearch } from 'wouter/use-browser-location';
+import { useLayoutEffect } from 'react';
+import { navigate, useSearch } from 'wouter/use-browser-location';
 import type { Selection } from './api/console';
 
-type Parameters = Record<string, string | undefined>;
+export type Parameters = Record<string, string | undefined>;
 
 /** Set by /settings.js. The server then refuses all that is not about data. */
 export const DATA_ONLY = (window as { dataOnly?: boolean }).dataOnly === true;
@@ -17,11 +17,27 @@ export function withQuery(path: string, parameters: Parameters) {
   return query ? `${path}?${query}` : path;
 }
 
+const parametersOf = (search: string): Parameters => Object.fromEntries(new URLSearchParams(search));
+
+/** An empty value removes a parameter. With `push`, the browser's Back undoes the change. */
+function setParameters(changes: Parameters, { push = false } = {}) {
+  const address = withQuery(location.pathname, { ...parametersOf(location.search), ...changes });
+  navigate(address + location.hash, { replace: !push });
+}
+
 /** The parameters of the address, and a function that changes some of them. */
-export function useParameters(): [Parameters, (changes: Parameters) => void] {
-  const [, setSearch] = useSearchParams();
-  const now = Object.fromEntries(new URLSearchParams(useSearch())); // useSearchParams would decode %25 twice
-  return [now, changes => setSearch(withQuery('', { ...now, ...changes }), { replace: true })];
+export const useParameters = () => [parametersOf(useSearch()), setParameters] as const;
+
+/**
+ * Writes into the address what a page has chosen for it, such as the first namespace. The choice then stays when the
+ * list changes, and a link leads a colleague to the same place.
+ */
+export function usePinned(chosen: Parameters) {
+  useLayoutEffect(() => {
+    const now = parametersOf(location.search);
+    const changes = Object.entries(chosen).filter(([name, value]) => value && value !== now[name]);
+    if (changes.length) setParameters(Object.fromEntries(changes));
+  });
 }
 
 export const metricPath = ({ metric, where, by }: Selection, column?: string) =>

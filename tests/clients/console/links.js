@@ -44,7 +44,8 @@ async function walk(page) {
       await page.locator('#what-it-is-made-of tbody a').first().waitFor().catch(() => assert.fail(`${route} shows no parts`));
       continue;
     }
-    for (const [href, text] of await page.locator('nav a.section-link, main a').evaluateAll(all => all.map(link => [link.getAttribute('href'), link.textContent]))) {
+    // A tab only passes on the parameters of its page, so it is followed without them.
+    for (const [href, text] of await page.locator('nav a.section-link, main a').evaluateAll(all => all.map(link => [link.closest('.tabs') ? link.pathname : link.getAttribute('href'), link.textContent]))) {
       if (kinds.has(kindOf(href)) || (href.startsWith('/metrics/') && !/[1-9]/.test(text))) continue; // a zero has no parts
       kinds.set(kindOf(href), href);
       if (!href.startsWith('#')) continue;

@@ -222,6 +222,7 @@ async function actions() {
     await act('Stop restore');
     assert.match(await ended, /was cancelled/);
     await shows('Recent operations', /cancelled.*strata backup restore '.*<img src=x>' .*--resume.*refuse clients' writes/);
+    await page.locator('#recent-operations :focus').waitFor();
     await assert.rejects(strata('backup', 'create', vault), /lacks/);
     await shows('Recent backups', /Backuppartial.*lacks.*databases\/copy.*succeeded.*, only projects\/atlas/);
     await audit();

@@ -50,6 +50,7 @@ export type View = {
   failures?: ViewFailure[];
   problem?: string;
 };
+export type LogicalView = { name: string; query: string };
 
 const own = (name: string) => `strata.console.v1.Data/${name}`;
 export const FindTables: Method<object, { names?: string[]; truncated?: boolean }> = own('FindTables');
@@ -57,7 +58,10 @@ export const BrowseRows: Method<Selection, { families?: string[]; rows?: Row[]; 
   own('BrowseRows');
 export const GetTableStats: Method<{ table: string }, { rows?: number; families?: FamilyStats[]; rough?: boolean }> =
   own('GetTableStats');
-export const ListViews: Method<object, { views?: View[] }> = own('ListViews');
+export const ListViews: Method<
+  { logical: boolean },
+  { views?: View[]; logicalViews?: LogicalView[]; moreLogicalViews?: boolean }
+> = own('ListViews');
 export const RunSql: Method<{ instance: string; query: string; offset: number }, SqlResults> = own('RunSql');
 
 /** Of "projects/P/instances/I", or of a table's name. */

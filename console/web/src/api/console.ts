@@ -40,7 +40,8 @@ export type HotKey = { space: string; key: string; reads?: number; writes?: numb
 export type ContendedKey = { space: string; key: string; waits?: number; waitedSeconds?: number; aborts?: number };
 type Heat = { times?: number[]; bands?: HeatBand[]; hottest?: HotKey[]; contended?: ContendedKey[] };
 export const GetStatus: Method<{}, Status> = own('Health/GetStatus');
-export const ListEvents: Method<{ limit: number; scaling?: boolean }, { events?: Event[] }> = own('Health/ListEvents');
+export const ListEvents: Method<{ limit: number; scaling?: boolean }, { events?: Event[]; silent?: string[] }> =
+  own('Health/ListEvents');
 export const GetHeat: Method<{ seconds: number }, Heat> = own('Health/GetHeat');
 
 type Load = { commits?: number; reads?: number };
@@ -111,7 +112,7 @@ export type TraceFilter = {
   failed?: boolean;
 };
 export type Trace = { spans: Span[]; path?: Share[]; cpuNs?: number; silent?: string[] };
-export const ListTraces: Method<TraceFilter, { spans?: Span[] }> = own('Traces/ListTraces');
+export const ListTraces: Method<TraceFilter, { spans?: Span[]; incomplete?: string }> = own('Traces/ListTraces');
 export const GetTrace: Method<{ id: string }, Trace> = own('Traces/GetTrace');
 
 export type Price = { measure: string; unit: string; price?: number; per: number };

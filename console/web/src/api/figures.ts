@@ -1,6 +1,7 @@
 // Metrics over the time that the viewer has chosen.
 import { useLocalStorage } from '@mantine/hooks';
 import { bytes, cores, count, duration, rate } from '@/format';
+import { useParameters } from '@/paths';
 import { useAsk } from './client';
 import { type Column, GetFigures, type Selection, type Series } from './console';
 
@@ -17,7 +18,14 @@ export const QUANTILES = [
 
 const SAMPLE_SECONDS = 10;
 
-export const useSeconds = () => useLocalStorage({ key: 'seconds', defaultValue: 300, getInitialValueInEffect: false });
+export const RANGES = [60, 300, 900, 3600, 6 * 3600, 86400, 7 * 86400];
+
+/** The time range of the address. Without one it is the last that was shown, which the returned function notes. */
+export function useSeconds() {
+  const [{ seconds }] = useParameters();
+  const [last, setLast] = useLocalStorage({ key: 'seconds', defaultValue: 300, getInitialValueInEffect: false });
+  return [RANGES.find(range => `${range}` === seconds) ?? last, setLast] as const;
+}
 
 export function useFigures(selection: Selection, pointsMax = 120) {
   const [seconds] = useSeconds();

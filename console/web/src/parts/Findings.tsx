@@ -1,6 +1,7 @@
 // The cell's verdict, its messages and its forecasts, which several pages show.
 import { Group, Stack } from '@mantine/core';
 import { CircleAlert, Info, TriangleAlert } from 'lucide-react';
+import { Fragment } from 'react';
 import { Link, useLocation } from 'wouter';
 import { type Asked, useAsk } from '@/api/client';
 import { type Finding, type Forecast, GetStatus, type Status } from '@/api/console';
@@ -47,12 +48,17 @@ export function FindingText({ text, cause, command, page, consequences, advice }
   const elsewhere = page && `/${page}` !== path;
   const said = (words: string) =>
     elsewhere ? <Figure parts={`/${page}`}>{words}</Figure> : <Plain is="quote">{words}</Plain>;
+  // Advice is written for a terminal too, and has its commands in backticks.
+  const withCommands = (words: string) =>
+    words
+      .split(/`([^`]+)`/)
+      .map((piece, i) => <Fragment key={i}>{i % 2 ? <Command>{piece}</Command> : piece && said(piece)}</Fragment>);
   return (
     <Group flex={1} justify="space-between" align="start" gap="xs">
       <Stack gap={2} flex="1 1 26rem">
         <b>{said(sentence(text))}</b>
         {cause && <div>{said(sentence(cause))}</div>}
-        {advice && <div>{said(`What would help: ${advice}`)}</div>}
+        {advice && <div>{withCommands(`What would help: ${advice}`)}</div>}
         {consequences && <small className="quiet">{said(`As a result: ${consequences.join('; ')}`)}</small>}
       </Stack>
       <Group gap="xs">

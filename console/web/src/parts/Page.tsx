@@ -1,16 +1,17 @@
 // A page, and the panels on it.
 import { Group, NativeSelect, Stack, Title } from '@mantine/core';
 import { useDocumentTitle } from '@mantine/hooks';
-import type { CSSProperties, ReactNode } from 'react';
+import { type CSSProperties, type ReactNode, useEffect } from 'react';
 import { Link, useLocation } from 'wouter';
-import { useSeconds } from '@/api/figures';
+import { RANGES, useSeconds } from '@/api/figures';
 import { period } from '@/format';
+import { useParameters, usePinned } from '@/paths';
 import { Plain } from './Figure';
 import { Findings, useStatus } from './Findings';
 
 type Frame = { title: string; about?: ReactNode; tools?: ReactNode; children?: ReactNode };
 
-/** `tabs`: names and paths. A page begins with the verdict's messages that point to it. */
+/** `tabs`: names and addresses. A page begins with the verdict's messages that point to it. */
 export function Page({ title, about, tools, tabs, children }: Frame & { tabs?: Record<string, string> }) {
   const [path] = useLocation();
   const messages = useStatus().data?.messages?.filter(({ page }) => page !== 'health' && `/${page}` === path);
@@ -29,7 +30,7 @@ export function Page({ title, about, tools, tabs, children }: Frame & { tabs?: R
       {tabs && (
         <nav className="tabs" aria-label={title}>
           {Object.entries(tabs).map(([name, href]) => (
-            <Link key={name} href={href} aria-current={href === path ? 'page' : undefined}>
+            <Link key={name} href={href} aria-current={href.split('?')[0] === path ? 'page' : undefined}>
               {name}
             </Link>
           ))}
@@ -75,8 +76,11 @@ export function Columns({ least = 26, children }: { least?: number; children: Re
 }
 
 export function TimeRange() {
-  const [seconds, setSeconds] = useSeconds();
-  const ranges = [60, 300, 900, 3600, 6 * 3600, 86400, 7 * 86400].map(n => ({
+  const [, set] = useParameters();
+  const [seconds, setLast] = useSeconds();
+  usePinned({ seconds: `${seconds}` });
+  useEffect(() => setLast(seconds), [seconds]);
+  const ranges = RANGES.map(n => ({
     value: `${n}`,
     label: `Last ${period(n)}`,
   }));
@@ -85,7 +89,7 @@ export function TimeRange() {
       aria-label="Time range"
       data={ranges}
       value={seconds}
-      onChange={event => setSeconds(+event.target.value)}
+      onChange={event => set({ seconds: event.target.value })}
     />
   );
 }

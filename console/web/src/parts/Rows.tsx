@@ -1,5 +1,6 @@
 // A table. It can be sorted by its numbers, and shows a long list piece by piece.
 import { Button, Group, Table } from '@mantine/core';
+import { useMediaQuery } from '@mantine/hooks';
 import { type ReactNode, useState } from 'react';
 import type { Amount } from '@/format';
 import { Empty } from './Answer';
@@ -11,6 +12,8 @@ export type Column<Row> = {
   note?: string;
   show: (row: Row) => ReactNode;
   wraps?: boolean;
+  /** On a phone it follows the first column, so that it is on the screen. */
+  early?: boolean;
   plain?: Reason;
   value?: (row: Row) => Amount;
   /** For rows that the server sorts: how they are sorted by this column now, and what a click on its head does. */
@@ -40,7 +43,10 @@ type Props<Row> = {
   keyOf?: (row: Row) => string;
 };
 
-export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }: Props<Row>) {
+export function Rows<Row>({ rows = [], columns: all, empty, sort, first = 30, keyOf }: Props<Row>) {
+  const narrow = useMediaQuery('(max-width: 48em)', false, { getInitialValueInEffect: false });
+  const isEarly = (column: Column<Row>) => column === all[0] || !!column.early;
+  const columns = narrow ? all.toSorted((a, b) => +isEarly(b) - +isEarly(a)) : all;
   const [order, setOrder] = useState(sort);
   const [shown, setShown] = useState(first);
   const value = columns.find(column => column.head === order)?.value;
@@ -51,7 +57,13 @@ export function Rows<Row>({ rows = [], columns, empty, sort, first = 30, keyOf }
   if (!rows.length) return <Empty>{empty}</Empty>;
   return (
     <div className="scrolls" tabIndex={0}>
-      <Table className="rows" highlightOnHover highlightOnHoverColor="var(--ground)" borderColor="var(--line)">
+      <Table
+        className="rows"
+        data-early={(narrow && all.some(column => column.early)) || undefined}
+        highlightOnHover
+        highlightOnHoverColor="var(--ground)"
+        borderColor="var(--line)"
+      >
         <Table.Thead data-plain="id">
           <Table.Tr>
             {columns.map((column, i) => (

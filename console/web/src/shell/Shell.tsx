@@ -1,9 +1,10 @@
 // The frame around all pages: the verdict, the sections, and the theme.
 import { ActionIcon, AppShell, Burger, Group, Kbd, useComputedColorScheme, useMantineColorScheme } from '@mantine/core';
-import { useDidUpdate, useDisclosure, useHotkeys, useMediaQuery } from '@mantine/hooks';
+import { useDidUpdate, useDisclosure, useHotkeys, useMediaQuery, useWindowEvent } from '@mantine/hooks';
 import { Moon, Sun } from 'lucide-react';
 import { useRef } from 'react';
 import { Link, useLocation } from 'wouter';
+import { openDialogs } from '@/parts/dialogs';
 import { useStatus, verdictOf } from '@/parts/Findings';
 import { Tag } from '@/parts/marks';
 import { DATA_ONLY, HOME, READ_ONLY } from '@/paths';
@@ -15,7 +16,8 @@ export function Shell() {
   const wide = useMediaQuery('(min-width: 48em)');
   const main = useRef<HTMLElement>(null);
 
-  useHotkeys(SECTIONS.map((section, i) => [`${i + 1}`, () => go(section.path)]));
+  useHotkeys(SECTIONS.map((section, i) => [`${i + 1}`, () => openDialogs() || go(section.path)]));
+  useWindowEvent('keydown', event => event.key === 'Escape' && menu.close());
   useDidUpdate(() => {
     main.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
@@ -28,7 +30,7 @@ export function Shell() {
       padding={{ base: 'sm', sm: 'lg' }}
       transitionDuration={0}
     >
-      <AppShell.Header>
+      <AppShell.Header onClick={event => (event.target as Element).closest('a') && menu.close()}>
         <a className="skip" href="#main">
           Skip to the page
         </a>

@@ -18,6 +18,7 @@ const COLUMNS: Column<AuditRecord>[] = [
   { head: 'From', plain: 'id', show: ({ from, via }) => <Pair first={from} second={via} /> },
   {
     head: 'Action',
+    early: true,
     plain: 'id',
     show: ({ action, suppressed }) => (suppressed ? `${count(suppressed)} more ${action ?? ''}` : action),
   },
@@ -27,8 +28,14 @@ const COLUMNS: Column<AuditRecord>[] = [
     wraps: true,
     show: ({ resource, details }) => <Pair first={resource} second={details} />,
   },
-  { head: 'Outcome', show: ({ outcome }) => <Tag tone={outcome === 'OK' ? 'good' : 'bad'}>{outcome}</Tag> },
+  { head: 'Outcome', show: record => <Outcome {...record} /> },
 ];
+
+/** A command announces itself before it begins, so that record says nothing of how the command ended. */
+function Outcome({ action, outcome }: AuditRecord) {
+  if (outcome !== 'OK') return <Tag tone="bad">{outcome}</Tag>;
+  return action === 'Audit.Announce' ? <Tag tone="quiet">announced</Tag> : <Tag tone="good">OK</Tag>;
+}
 
 const Pair = ({ first, second }: { first?: string; second?: string }) => (
   <>

@@ -3,22 +3,24 @@ import './bigtable.css';
 import { Button, Group, NativeSelect } from '@mantine/core';
 import { useSessionStorage } from '@mantine/hooks';
 import { Fragment, type ReactNode, useEffect, useState } from 'react';
-import { useLocation } from 'wouter';
 import { FindTables, shortName } from '@/api/bigtable';
 import { useAsk } from '@/api/client';
 import { distinct } from '@/format';
 import { Answer, Caveat, Empty } from '@/parts/Answer';
 import { Page } from '@/parts/Page';
-import { useParameters, withQuery } from '@/paths';
-import { TABS } from './DataPage';
+import { useParameters, usePinned } from '@/paths';
+import { useTabs } from './DataPage';
+
+/** The parameters that mean nothing for another table. */
+const OF_A_TABLE = { key: '', prefix: '', start: '', family: '', versions: '', query: '', page: '' };
 
 export function BigtablePage({ children }: { children: (table: string) => ReactNode }) {
-  const [path, navigate] = useLocation();
-  const [parameters] = useParameters();
+  const [parameters, set] = useParameters();
   const [last, setLast] = useSessionStorage({ key: 'table', defaultValue: '', getInitialValueInEffect: false });
   const list = useAsk(FindTables, {}, 30);
   const all = list.data?.names ?? [];
   const chosen = parameters.table ?? (all.includes(last) ? last : all.at(0));
+  usePinned({ table: chosen });
   useEffect(() => {
     if (chosen) setLast(chosen);
   }, [chosen]);
@@ -28,12 +30,12 @@ export function BigtablePage({ children }: { children: (table: string) => ReactN
       aria-label="Project, instance and table"
       maw="85vw"
       value={chosen}
-      onChange={event => navigate(withQuery(path, { table: event.target.value }))}
+      onChange={event => set({ ...OF_A_TABLE, table: event.target.value }, { push: true })}
       data={distinct([...all, chosen]).map(value => ({ value, label: shortName(value) || value }))}
     />
   );
   return (
-    <Page title="Data" tabs={TABS} tools={choice}>
+    <Page title="Data" tabs={useTabs()} tools={choice}>
       {list.data?.truncated && (
         <Caveat text="The menu has only the first tables. For another, put table=ITS_FULL_NAME into this page's address." />
       )}

@@ -1,13 +1,13 @@
 // The form that creates or changes an entity.
 import { Button, Group, NativeSelect, Stack, TextInput } from '@mantine/core';
-import { useWindowEvent } from '@mantine/hooks';
 import { useRef, useState } from 'react';
 import { call } from '@/api/client';
 import { AllocateIds, type Found, type Key, type Value } from '@/api/datastore';
 import { Action } from '@/parts/Action';
 import { Caveat, Problem } from '@/parts/Answer';
 import { type Column, Rows } from '@/parts/Rows';
-import { databaseName } from './DataPage';
+import { DISCARD, useLeaveQuestion } from '@/parts/unsaved';
+import { placeName } from './DataPage';
 import {
   type Change,
   changesOf,
@@ -45,7 +45,10 @@ export function Editor({ like, first, onSaved, onCancel }: Props) {
   const before = base.found?.entity.properties;
   const problem = keyProblem ?? firstProblem(drafts);
   const changes = problem ? [] : changesOf(before, drafts, home);
-  useWindowEvent('beforeunload', event => (problem || changes.length) && event.preventDefault());
+  const [untouched] = useState({ form, drafts });
+  useLeaveQuestion((form !== untouched.form || drafts !== untouched.drafts) && DISCARD, onCancel);
+  const merged =
+    conflict?.stored && !problem ? rebased(drafts, before, conflict.stored.entity.properties, home) : undefined;
 
   // The id is chosen before the commit and kept, so a second try cannot create a second entity.
   async function completeKey() {
@@ -71,7 +74,7 @@ export function Editor({ like, first, onSaved, onCancel }: Props) {
   }
 
   function goOn({ stored, key }: Conflict & { key: Key }) {
-    if (stored) setDrafts(rebased(drafts, before, stored.entity.properties, home));
+    if (merged) setDrafts(merged.drafts);
     allocated.current = undefined;
     setBase({ key, found: stored });
     setConflict(undefined);
@@ -79,7 +82,6 @@ export function Editor({ like, first, onSaved, onCancel }: Props) {
 
   const verb = base.found ? 'Save' : 'Create';
   const named = base.key || form.by !== 'auto' ? cut(keyText(key)) : `an entity of the kind ${cut(form.kind)}`;
-  const namespace = home?.namespaceId ? `, namespace ${home.namespaceId}` : '';
   return (
     <Stack>
       {conflict && (
@@ -90,6 +92,11 @@ export function Editor({ like, first, onSaved, onCancel }: Props) {
               of={key}
               changes={changesOf(before, draftsOf(conflict.stored.entity.properties, home), home)}
               after="Stored now"
+            />
+          )}
+          {!!merged?.replaced.length && (
+            <Caveat
+              text={`You have changed ${cut(merged.replaced.join(', '), 200)} too, so yours would replace what is stored now.`}
             />
           )}
           <Button variant="default" disabled={Boolean(problem)} onClick={() => goOn(conflict)}>
@@ -123,8 +130,8 @@ export function Editor({ like, first, onSaved, onCancel }: Props) {
           details={<Changes of={key} changes={changes} after="After" />}
           run={save}
         >
-          It is written to {databaseName(databaseOf(key))}
-          {namespace}, unless {base.found ? 'it has changed since you opened it' : 'an entity has that key'}.
+          It is written to {placeName(key)}, unless{' '}
+          {base.found ? 'it has changed since you opened it' : 'an entity has that key'}.
         </Action>
       </Group>
     </Stack>

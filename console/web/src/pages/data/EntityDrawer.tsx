@@ -1,17 +1,18 @@
 // One entity: as it is stored now, or in the editor.
 import { Button, Drawer, Group, Stack } from '@mantine/core';
-import { useState } from 'react';
+import { useLayoutEffect, useState } from 'react';
 import { mutate } from 'swr';
 import { useAsk } from '@/api/client';
 import { type Found, type Key, Lookup } from '@/api/datastore';
 import { clock } from '@/format';
 import { Action } from '@/parts/Action';
 import { Answer, Empty, Problem } from '@/parts/Answer';
+import { openDialogs, useFocusRescue } from '@/parts/dialogs';
 import { READ_ONLY } from '@/paths';
-import { databaseName } from './DataPage';
+import { placeName } from './DataPage';
 import { Editor } from './Editor';
 import { PropertyRows } from './PropertyRows';
-import { cut, keyText } from './values';
+import { cut, isReserved, keyText } from './values';
 import { databaseOf, homeOf, write } from './writes';
 
 /** A result of a query, or the place and kind for a new entity. */
@@ -24,20 +25,25 @@ export function EntityDrawer({ opened: { found, like }, onCreated, onClose }: Pr
   const key = like ?? found.entity.key!;
   const editing = Boolean(like ?? edited);
   const leave = like ? onClose : () => setEdited(undefined);
+  const noteFocus = useFocusRescue();
+  useLayoutEffect(() => noteFocus(document.activeElement), []);
+  function deleted() {
+    noteFocus(document.getElementById('main')); // the entity's row is about to go
+    onClose();
+  }
   return (
     <Drawer
       opened
-      onClose={onClose}
+      onClose={() => openDialogs() > 1 || onClose()} // Escape in a dialog above the drawer also arrives here
       position="right"
       size="52rem"
       title={<b className="verbatim">{like ? 'New entity' : keyText(key)}</b>}
       styles={{ title: { overflowWrap: 'anywhere' } }}
       closeButtonProps={{ 'aria-label': 'Close' }}
-      // No stray key or click ends the editor. Digits would lead to another section.
+      // No stray key or click ends the editor.
       withCloseButton={!editing}
       closeOnEscape={!editing}
       closeOnClickOutside={!editing}
-      onKeyDown={event => /^\d$/.test(event.key) && event.stopPropagation()}
     >
       {editing ? (
         <Editor
@@ -49,10 +55,10 @@ export function EntityDrawer({ opened: { found, like }, onCreated, onClose }: Pr
             leave();
           }}
         />
-      ) : key.path.some(({ kind }) => /^__.*__$/.test(kind)) ? (
-        <PropertyRows properties={found?.entity.properties} home={homeOf(key)} /> // Datastore's own, and read-only
+      ) : isReserved(key) ? (
+        <PropertyRows properties={found?.entity.properties} home={homeOf(key)} />
       ) : (
-        <Stored of={key} onEdit={setEdited} onDeleted={onClose} />
+        <Stored of={key} onEdit={setEdited} onDeleted={deleted} />
       )}
     </Drawer>
   );
@@ -81,19 +87,19 @@ function Stored({ of: key, onEdit, onDeleted }: { of: Key; onEdit: (found: Found
             {refused && <Problem>Nothing was deleted, because the entity has changed. This is how it is now.</Problem>}
             <Group gap="xs">
               <p className="quiet" style={{ flex: 1 }}>
-                {found.updateTime && `Last written ${clock(Date.parse(found.updateTime) / 1000)}`}
+                In {placeName(key)}. {found.updateTime && `Last written ${clock(Date.parse(found.updateTime) / 1000)}`}
               </p>
               <Button variant="default" disabled={READ_ONLY} onClick={() => onEdit(found)}>
                 Edit
               </Button>
               <Action destroys verb="Delete" question={`Delete ${cut(keyText(key))}?`} run={() => remove(found)}>
-                It is removed from {databaseName(databaseOf(key))}. Entities below its key stay.
+                It is removed from {placeName(key)}. Entities below its key stay.
               </Action>
             </Group>
             <PropertyRows properties={found.entity.properties} home={homeOf(key)} />
           </Stack>
         ) : (
-          <Empty>This entity has been deleted.</Empty>
+          <Empty>This entity does not exist, or has been deleted.</Empty>
         )
       }
     </Answer>

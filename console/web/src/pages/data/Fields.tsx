@@ -13,6 +13,7 @@ import {
   type Place,
   textProblem,
   TYPES,
+  withText,
   withType,
 } from './drafts';
 import { keyText } from './values';
@@ -63,7 +64,7 @@ export function ValueInput({ draft, onChange, problem }: Of & { problem?: string
     size: 'xs',
     'aria-label': 'Value',
     value: text,
-    onChange: (event: { target: { value: string } }) => onChange({ ...draft, text: event.target.value }),
+    onChange: (event: { target: { value: string } }) => onChange(withText(draft, event.target.value)),
   };
   if (type === 'boolean') return <NativeSelect {...common} data={['false', 'true']} />;
   if (type === 'null' || hasParts(draft)) {
@@ -84,7 +85,7 @@ export function ValueInput({ draft, onChange, problem }: Of & { problem?: string
       {...(text.length > AUTOSIZE_MAX ? { rows: 8 } : { autosize: true, maxRows: 8 })}
       spellCheck={false}
       placeholder={TYPES[type].hint}
-      description={escaped && 'As a JSON string, because it has control characters'}
+      description={escaped && type === 'string' && 'As a JSON string, because it has control characters'}
       inputWrapperOrder={['input', 'description', 'error']}
       error={problem}
     />

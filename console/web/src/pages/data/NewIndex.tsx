@@ -146,7 +146,13 @@ export function NewIndex({ database }: { database: Database }) {
     </Stack>
   );
   return (
-    <Action verb="Create index" question="Create a composite index?" details={form} run={run}>
+    <Action
+      verb="Create index"
+      question="Create a composite index?"
+      details={form}
+      typed={Boolean(kind || named.length)}
+      run={run}
+    >
       {effect(database)}
     </Action>
   );

@@ -26,7 +26,7 @@ export function Plan({ partition, text, adHoc, onAdHoc, analyze }: Sent & { anal
       about={
         analyze
           ? 'The indexes that the query read, and what that cost.'
-          : 'The indexes that the query would read. It was not run, and no index was created.'
+          : 'The indexes that the query would read. It was not run.'
       }
     >
       <Answer to={asked}>

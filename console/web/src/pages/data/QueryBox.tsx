@@ -1,19 +1,20 @@
-// A box for GQL, and filters that write into it. The query is not in the address: it may build an index, so no link may run one.
+// A box for GQL, and filters that write into it. The address holds the query that ran.
 import { Button, Checkbox, Group, NativeSelect, Textarea, TextInput } from '@mantine/core';
 import { getHotkeyHandler, useSessionStorage } from '@mantine/hooks';
 import { useState } from 'react';
 import { useAsk } from '@/api/client';
 import { type Found, gql, gqlName, type Partition, type Properties, RunQuery } from '@/api/datastore';
 import { Panel } from '@/parts/Page';
+import { useTyped } from '@/parts/unsaved';
+import { useParameters } from '@/paths';
 import { type Draft, newDraft, valueOf, withType } from './drafts';
 import { AddButton, RemoveButton, TypeInput, ValueInput } from './Fields';
-import { clausesOf, gqlLiteral, withOrder } from './gql';
+import { conditionIn, gqlLiteral, trimmed, withConditions, withOrder } from './gql';
 import { Plan } from './Plan';
 import { Results } from './Results';
 import { typeOf } from './values';
 
 type Filter = Draft & { operator: string };
-type Mode = 'run' | 'explain' | 'analyze';
 
 const OPERATORS = ['=', '!=', '<', '<=', '>', '>='];
 const WITHOUT_LITERAL = ['array', 'entity', 'geoPoint'];
@@ -31,44 +32,54 @@ type Props = { partition: Partition; kind: string; onOpen: (found: Found) => voi
 
 export function QueryBox({ partition, kind, onOpen }: Props) {
   const all = `SELECT * FROM ${gqlName(kind)}`;
-  const [text, setText] = useState(all);
-  const [filters, setFilters] = useState<Filter[]>([]);
+  const [{ gql: ran = all, plan }, set] = useParameters();
+  const [text, type] = useTyped([partition, kind], ran);
+  // The filters are shown only while the box has the text that they wrote. `typed` is the condition that it had before.
+  const [built, setBuilt] = useState({ text: '', typed: '', filters: [] as Filter[] });
+  const filters = built.text === text ? built.filters : [];
   const [adHoc, setAdHoc] = useSessionStorage({ key: 'adHoc', defaultValue: false, getInitialValueInEffect: false });
-  const [ran, setRan] = useState({ text, adHoc, mode: 'run' as Mode, times: 0 });
+  // The last query that a person ran here. Any other came with the address, and opening a link must not create an index.
+  const [asked, setAsked] = useState({ text: all, adHoc, times: 0 });
+  const linked = ran !== asked.text && ran !== all;
+  const sentAdHoc = linked || asked.adHoc;
   const sample = useAsk(RunQuery, filters.length ? { ...partition, ...gql(`${all} LIMIT 25`) } : null, 0);
   const types = typesOf(sample.data?.batch.entityResults?.map(({ entity }) => entity.properties) ?? []);
   const broken = filters.some(filter => conditionOf(filter).problem);
-  // GQL has no semicolon.
-  const run = (mode: Mode = 'run', query = text) =>
-    setRan({ text: query.replace(/[;\s]+$/, ''), adHoc, mode, times: ran.times + 1 });
   const onKeyDown = getHotkeyHandler(['Enter', 'mod+Enter'].map(keys => [keys, () => broken || run()]));
 
+  function run(plan?: 'explain' | 'analyze', query = text || all) {
+    type();
+    setAsked({ text: query, adHoc, times: asked.times + 1 });
+    set({ gql: query === all ? '' : query, plan });
+  }
+
   function filter(next: Filter[]) {
-    const conditions = next.flatMap(one => conditionOf(one).text ?? []).join(' AND ');
-    const { order, limit } = clausesOf(text);
-    setFilters(next);
-    setText(all + (conditions && ` WHERE ${conditions}`) + order + limit);
+    const typed = filters.length ? built.typed : conditionIn(text);
+    const query = withConditions(text.trim() || all, [typed, ...next.map(one => conditionOf(one).text ?? '')]);
+    setBuilt({ text: query, typed, filters: next });
+    type(query);
   }
 
   function sort(property?: string, descending?: boolean) {
-    const sorted = withOrder(text.replace(/[;\s]+$/, ''), property, descending);
-    setText(sorted);
-    run('run', sorted);
+    const sorted = withOrder(text, property, descending);
+    setBuilt({ ...built, text: sorted, filters });
+    run(undefined, sorted);
   }
 
   function repeatAdHoc() {
     setAdHoc(true);
-    setRan({ ...ran, adHoc: true, times: ran.times + 1 });
+    setAsked({ text: ran, adHoc: true, times: asked.times + 1 });
   }
 
-  const sent = { partition, text: ran.text, adHoc: ran.adHoc, onAdHoc: ran.adHoc ? undefined : repeatAdHoc };
+  const sent = { partition, text: trimmed(ran), adHoc: sentAdHoc, onAdHoc: sentAdHoc ? undefined : repeatAdHoc };
+  const attempt = `${asked.times} ${ran}`;
   return (
     <>
       <Panel
         title="Query"
         about="GQL, such as … WHERE name = 'Bern' ORDER BY size DESC. Enter runs it, and Shift+Enter begins a new line. Its reads count for the project."
         tools={
-          <AddButton onClick={() => setFilters([...filters, { ...newDraft(undefined), operator: '=' }])}>
+          <AddButton onClick={() => filter([...filters, { ...newDraft(undefined), operator: '=' }])}>
             Add filter
           </AddButton>
         }
@@ -104,10 +115,7 @@ export function QueryBox({ partition, kind, onOpen }: Props) {
             spellCheck={false}
             styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
             value={text}
-            onChange={event => {
-              setText(event.target.value);
-              setFilters([]); // they would no longer say what the query does
-            }}
+            onChange={event => type(event.target.value)}
             onKeyDown={onKeyDown}
           />
           <Button disabled={broken} onClick={() => run()}>
@@ -131,11 +139,14 @@ export function QueryBox({ partition, kind, onOpen }: Props) {
             </Button>
           </Group>
         </Group>
+        {linked && !adHoc && (
+          <small className="quiet">This query came with the address, so it was sent without creating an index.</small>
+        )}
       </Panel>
-      {ran.mode === 'run' ? (
-        <Results key={ran.times} {...sent} onOpen={onOpen} onSort={sort} />
+      {plan ? (
+        <Plan key={attempt} {...sent} analyze={plan === 'analyze'} />
       ) : (
-        <Plan key={ran.times} {...sent} analyze={ran.mode === 'analyze'} />
+        <Results key={attempt} {...sent} onOpen={onOpen} onSort={sort} />
       )}
     </>
   );

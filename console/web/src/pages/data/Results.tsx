@@ -13,7 +13,7 @@ import {
   type Value,
 } from '@/api/datastore';
 import { distinct } from '@/format';
-import { Answer } from '@/parts/Answer';
+import { Answer, Caveat } from '@/parts/Answer';
 import { Panel } from '@/parts/Page';
 import { type Column, Pager, Rows } from '@/parts/Rows';
 import { useDownload } from './Download';
@@ -99,7 +99,7 @@ function Entities({ partition, text, adHoc, onAdHoc, onOpen, onSort }: Props) {
       about={
         order && order.property.name !== '__key__'
           ? 'Sorting leaves out the entities in which that property is missing or not indexed.'
-          : `A click on a key opens the entity${names.length > PROPERTIES_MAX ? ' with all its properties' : ''}. A click on the head of an indexed column sorts.`
+          : 'A click on a key opens the entity. A click on the head of an indexed column sorts.'
       }
       tools={
         <Group gap="xs">
@@ -109,6 +109,11 @@ function Entities({ partition, text, adHoc, onAdHoc, onOpen, onSort }: Props) {
       }
     >
       {download.notice}
+      {names.length > PROPERTIES_MAX && (
+        <Caveat
+          text={`The table has only ${PROPERTIES_MAX} of ${names.length} properties. A click on a key shows all.`}
+        />
+      )}
       <Answer to={page} height={300}>
         {() => (
           <Rows

@@ -39,7 +39,7 @@ function Browser({ table }: { table: string }) {
       <Search key={search} table={table} families={asked.data?.families} again={() => asked.mutate()} />
       <Panel
         title={key ? 'Row' : 'Rows'}
-        about={key ? 'Times are in UTC.' : 'A key leads to all cells of its row, with longer values. Times are in UTC.'}
+        about={`${key ? '' : 'A key leads to all cells of its row, with longer values. '}Times are in UTC. Rows are read-only here: change them with a Bigtable client.`}
         tools={<AddressPager key={`${search}${family}${versions}`} table={table} next={next} />}
       >
         <Answer to={asked} height={300}>

@@ -1,7 +1,6 @@
 // A box for SQL. A query only reads, so the address may hold it.
 import { Button, Group, Textarea } from '@mantine/core';
 import { getHotkeyHandler } from '@mantine/hooks';
-import { useState } from 'react';
 import { instanceOf, RunSql, shortName, type SqlResults, type SqlValue, tableId } from '@/api/bigtable';
 import { useAsk } from '@/api/client';
 import { count, shellWord } from '@/format';
@@ -10,6 +9,7 @@ import { Plain } from '@/parts/Figure';
 import { Command } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, Rows } from '@/parts/Rows';
+import { useTyped } from '@/parts/unsaved';
 import { useParameters } from '@/paths';
 import { AddressPager, BigtablePage, bytesClass, wholeNumber } from './BigtablePage';
 
@@ -27,7 +27,7 @@ function Sql({ table }: { table: string }) {
   }
   return (
     <>
-      <QueryBox instance={instance} first={query} run={run} />
+      <QueryBox table={table} ran={query} onRun={run} />
       <Panel
         title="Results"
         about={end > offset && <Plain is="scale">{`Rows ${count(offset + 1)} to ${count(end)}`}</Plain>}
@@ -46,21 +46,19 @@ function commandOf(instance: string, query: string) {
   return ['strata', 'sql', '--json', '--project', project, '--instance', id, '--', query].map(shellWord).join(' ');
 }
 
-function QueryBox({ instance, first, run }: { instance: string; first: string; run: (text: string) => void }) {
-  const [text, setText] = useState(first);
-  const [shown, setShown] = useState(first);
-  if (shown !== first) {
-    // The address has changed. A new box in place of this one would lose the keyboard's focus.
-    setShown(first);
-    setText(first);
+function QueryBox({ table, ran, onRun }: { table: string; ran: string; onRun: (text: string) => void }) {
+  const [text, type] = useTyped(table, ran);
+  function run() {
+    type();
+    onRun(text);
   }
   return (
     <Panel
       title="Query"
       about={
         <>
-          GoogleSQL on the tables and views of <Plain is="id">{shortName(instance)}</Plain>, such as SELECT _key,
-          f['name'] FROM t. Enter runs it, and Shift+Enter begins a new line.
+          GoogleSQL on the tables and views of <Plain is="id">{shortName(instanceOf(table))}</Plain>, such as SELECT
+          _key, f['name'] FROM t. Enter runs it, and Shift+Enter begins a new line.
         </>
       }
     >
@@ -73,13 +71,13 @@ function QueryBox({ instance, first, run }: { instance: string; first: string; r
           maxRows={16}
           spellCheck={false}
           value={text}
-          onChange={event => setText(event.target.value)}
+          onChange={event => type(event.target.value)}
           onKeyDown={getHotkeyHandler([
-            ['Enter', () => run(text)],
-            ['mod+Enter', () => run(text)],
+            ['Enter', run],
+            ['mod+Enter', run],
           ])}
         />
-        <Button onClick={() => run(text)}>Run</Button>
+        <Button onClick={run}>Run</Button>
       </Group>
     </Panel>
   );

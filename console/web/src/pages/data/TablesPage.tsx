@@ -10,7 +10,7 @@ import { MachineLink, ProcessLink, Tag } from '@/parts/marks';
 import { Page, Panel } from '@/parts/Page';
 import { type Column, numbers, Pager, Rows } from '@/parts/Rows';
 import { withQuery } from '@/paths';
-import { TABS } from './DataPage';
+import { useTabs } from './DataPage';
 import { Families } from './Families';
 import { Views } from './Views';
 
@@ -44,7 +44,11 @@ export function TablesPage() {
   const [trail, setTrail] = useState<string[]>([]);
   const page = useAsk(ListTables, { pageToken: trail.at(-1) }, 10);
   return (
-    <Page title="Data" tabs={TABS} tools={<Pager trail={trail} next={page.data?.nextPageToken} onChange={setTrail} />}>
+    <Page
+      title="Data"
+      tabs={useTabs()}
+      tools={<Pager trail={trail} next={page.data?.nextPageToken} onChange={setTrail} />}
+    >
       <Views />
       <Answer to={page}>
         {({ tables }) =>

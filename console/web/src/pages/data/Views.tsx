@@ -1,16 +1,25 @@
-// The materialized views of all projects, and the rows that they leave out. Without views it shows nothing.
+// The views of all projects, and the rows that materialized ones leave out. Without views it shows nothing.
 import { Link } from 'wouter';
-import { ListViews, shortName, tableId, type View, type ViewFailure } from '@/api/bigtable';
+import {
+  FindTables,
+  instanceOf,
+  ListViews,
+  type LogicalView,
+  shortName,
+  tableId,
+  type View,
+  type ViewFailure,
+} from '@/api/bigtable';
 import { useAsk } from '@/api/client';
 import { count, duration, period, plural } from '@/format';
-import { Answer } from '@/parts/Answer';
+import { Answer, Caveat } from '@/parts/Answer';
 import { Tag } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
 import { withQuery } from '@/paths';
 import { bytesClass } from './BigtablePage';
 
-const ViewLink = ({ name, table }: View) => (
+const ViewLink = ({ name, table }: Pick<View, 'name' | 'table'>) => (
   <Link href={withQuery('/data/sql', { table, query: `SELECT * FROM \`${tableId(name)}\`` })}>{shortName(name)}</Link>
 );
 
@@ -58,23 +67,47 @@ const FAILURE_COLUMNS: Column<Failure>[] = [
 ];
 
 export function Views() {
-  const list = useAsk(ListViews, {}, 10);
-  const views = list.data?.views;
-  if (!views) return null;
-  const failures = views.flatMap(view => view.failures?.map(failure => ({ ...failure, view })) ?? []);
+  const list = useAsk(ListViews, { logical: true }, 10);
+  if (!list.data) return <Caveat text={list.error && `The views are not listed. ${list.error.message}`} />;
+  const { views, logicalViews, moreLogicalViews } = list.data;
+  const failures = views?.flatMap(view => view.failures?.map(failure => ({ ...failure, view })) ?? []) ?? [];
   return (
-    <Panel
-      title="Materialized views"
-      about="A view leaves out the rows on which its query fails. The first ten of each view are listed."
-    >
-      <Answer to={list}>
-        {() => (
-          <>
-            <Rows rows={views} columns={COLUMNS} empty="" />
-            {failures.length > 0 && <Rows rows={failures} columns={FAILURE_COLUMNS} first={10} empty="" />}
-          </>
-        )}
-      </Answer>
-    </Panel>
+    <>
+      {views && (
+        <Panel
+          title="Materialized views"
+          about="A view leaves out the rows on which its query fails. The first ten of each view are listed."
+        >
+          <Answer to={list}>
+            {() => (
+              <>
+                <Rows rows={views} columns={COLUMNS} empty="" />
+                {failures.length > 0 && <Rows rows={failures} columns={FAILURE_COLUMNS} first={10} empty="" />}
+              </>
+            )}
+          </Answer>
+        </Panel>
+      )}
+      {logicalViews && (
+        <Panel title="Logical views">
+          <Answer to={list}>{() => <LogicalViews views={logicalViews} />}</Answer>
+          {moreLogicalViews && <Caveat text="These are only the first views." />}
+        </Panel>
+      )}
+    </>
   );
+}
+
+function LogicalViews({ views }: { views: LogicalView[] }) {
+  const tables = useAsk(FindTables, {}, 30).data?.names;
+  // The page SQL takes the instance from a table, and any table of it will do.
+  function link({ name }: LogicalView) {
+    const table = tables?.find(one => instanceOf(one) === instanceOf(name));
+    return table ? <ViewLink name={name} table={table} /> : shortName(name);
+  }
+  const columns: Column<LogicalView>[] = [
+    { head: 'View', show: link, plain: 'id' },
+    { head: 'Query', show: view => view.query, wraps: true, plain: 'data' },
+  ];
+  return <Rows rows={views} columns={columns} first={10} empty="" />;
 }

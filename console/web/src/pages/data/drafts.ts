@@ -19,6 +19,10 @@ export type Draft = {
   /** The text is a JSON string, because a text box would lose or hide some of its characters. */
   escaped?: boolean;
   stored?: Value;
+  /** The text that a change of type has replaced. It is kept until a person types another. */
+  formerText?: string;
+  /** The parts that it had as an array or as an entity, while it has another type. */
+  formerParts?: Record<string, Draft[]>;
 };
 
 const INDEXED_BYTES_MAX = 1500;
@@ -163,11 +167,22 @@ export const draftsOf = (properties: Properties | undefined, home: Place) =>
     .sort()
     .map(name => draftOf(name, properties![name], home));
 
-/** The text stays if it is a value of the new type too. */
+/** The text stays if it is a value of the new type too. Whatever does not fit comes back with its type. */
 export function withType(draft: Draft, type: string): Draft {
-  const next = { ...draft, type, parts: [], escaped: false };
-  return attempt(() => TYPES[type].read(next)) ? next : { ...next, text: TYPES[type].first?.() ?? '' };
+  const text = draft.formerText ?? draft.text;
+  const { [type]: parts = [], ...formerParts } = { ...draft.formerParts, [draft.type]: draft.parts };
+  const next = { ...draft, type, text, parts, formerParts, formerText: undefined };
+  if (hasParts(next) || attempt(() => TYPES[type].read(next))) return next;
+  return { ...next, text: TYPES[type].first?.() ?? '', formerText: text };
 }
+
+/** After a person has typed. */
+export const withText = (draft: Draft, text: string): Draft => ({
+  ...draft,
+  text,
+  formerText: undefined,
+  escaped: draft.escaped && draft.type === 'string',
+});
 
 /** A key points into its entity's place until it is given another, so it follows when that place changes. */
 export const moved = (drafts: Draft[], from: Place, to: Place): Draft[] =>
@@ -175,6 +190,9 @@ export const moved = (drafts: Draft[], from: Place, to: Place): Draft[] =>
     ...draft,
     place: draft.place === from ? to : draft.place,
     parts: moved(draft.parts, from, to),
+    formerParts: Object.fromEntries(
+      Object.entries(draft.formerParts ?? {}).map(([type, parts]) => [type, moved(parts, from, to)]),
+    ),
   }));
 
 /* ---- to values ---- */
@@ -246,11 +264,34 @@ export function changesOf(stored: Properties | undefined, drafts: Draft[], home:
     .filter(change => json(change.before) !== json(change.after));
 }
 
-/** Another writer's properties, but for those that the drafts have changed since `base`. */
+/**
+ * Another writer's properties, with the changes that the drafts have made since `base`. Embedded entities are merged
+ * property by property. Any other value counts as a whole, also an array, because its elements have no identity.
+ * `replaced` has the paths that both writers have changed in different ways. There the drafts win.
+ */
 export function rebased(drafts: Draft[], base: Properties | undefined, theirs: Properties | undefined, home: Place) {
-  const mine = new Set(changesOf(base, drafts, home).map(change => change.name));
-  return [
-    ...draftsOf(theirs, home).filter(({ name }) => !mine.has(name)),
-    ...drafts.filter(({ name }) => mine.has(name)),
-  ];
+  const namesOf = (changes: Change[]) => new Set(changes.map(change => change.name));
+  const stored = draftsOf(theirs, home);
+  const mine = namesOf(changesOf(base, drafts, home));
+  const differing = namesOf(changesOf(theirs, drafts, home));
+  const contested = changesOf(base, stored, home).filter(({ name }) => mine.has(name) && differing.has(name));
+  const merged = new Map<string, Draft>();
+  const replaced: string[] = [];
+  for (const { name, before, after } of contested) {
+    const [own, other] = [drafts, stored].map(all => all.find(draft => draft.name === name));
+    if (own?.type !== 'entity' || other?.type !== 'entity') {
+      replaced.push(name);
+      continue;
+    }
+    const inner = rebased(own.parts, before?.entityValue?.properties, after?.entityValue?.properties, home);
+    const wasIndexed = !before?.excludeFromIndexes;
+    merged.set(name, {
+      ...other,
+      parts: inner.drafts,
+      indexed: own.indexed === wasIndexed ? other.indexed : own.indexed,
+    });
+    replaced.push(...inner.replaced.map(path => `${name}.${path}`));
+  }
+  const changed: Draft[] = drafts.filter(({ name }) => mine.has(name)).map(draft => merged.get(draft.name) ?? draft);
+  return { drafts: [...stored.filter(({ name }) => !mine.has(name)), ...changed], replaced };
 }

@@ -25,6 +25,9 @@ export function pathOf(text: string): Key['path'] {
   }));
 }
 
+/** Whether the entity is Datastore's own, and so read-only. */
+export const isReserved = (key: Key) => key.path.some(({ kind }) => /^__.*__$/.test(kind));
+
 export const cut = (text: string, most = 60) => (text.length > most ? `${text.slice(0, most)}…` : text);
 
 export const typeOf = (value: Value) =>

@@ -6,7 +6,7 @@ import { useAsk } from '@/api/client';
 import { type Durability, type Event, ListEvents } from '@/api/console';
 import { CALLS, LATENCY } from '@/api/figures';
 import { clock, count, sentence } from '@/format';
-import { Answer, Empty } from '@/parts/Answer';
+import { Answer, Empty, Silent } from '@/parts/Answer';
 import { Figure } from '@/parts/Figure';
 import { Findings, FindingText, Forecasts, SEVERITIES, useStatus, verdictOf } from '@/parts/Findings';
 import { ProcessLink, Stat, Tag } from '@/parts/marks';
@@ -57,10 +57,13 @@ export function HealthPage() {
             <Answer to={status}>{({ forecasts }) => <Forecasts forecasts={forecasts?.slice(0, 4)} />}</Answer>
           </Panel>
         </Stack>
-        <Panel title="Last events">
+        <Panel title="Last events" about="A process forgets its events when it restarts.">
           <Answer to={events}>
-            {({ events }) => (
-              <Rows rows={events} columns={EVENT_COLUMNS} first={8} empty="Nothing has happened lately." />
+            {({ events, silent }) => (
+              <>
+                <Silent names={silent} />
+                <Rows rows={events} columns={EVENT_COLUMNS} first={8} empty="Nothing has happened lately." />
+              </>
             )}
           </Answer>
         </Panel>

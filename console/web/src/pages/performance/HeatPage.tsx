@@ -9,6 +9,7 @@ import { Answer, Empty } from '@/parts/Answer';
 import { Plain } from '@/parts/Figure';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
+import { useParameters } from '@/paths';
 import { PerformancePage } from './PerformancePage';
 
 const KEPT_SECONDS = 3600;
@@ -45,9 +46,12 @@ const ADVICE =
   'Totals of the period, up to an hour. Shorten these transactions, narrow their queries, or split the entities. ' +
   'See also “Choose a concurrency mode” in the Datastore guide.';
 
+const ACCESSES = ['Both', 'Reads', 'Writes'];
+
 export function HeatPage() {
   const [seconds] = useSeconds();
-  const [kind, setKind] = useState('Both');
+  const [{ accesses }, set] = useParameters();
+  const kind = ACCESSES.find(one => one === accesses) ?? 'Both';
   const heat = useAsk(GetHeat, { seconds: Math.min(seconds, KEPT_SECONDS) });
   return (
     <PerformancePage>
@@ -65,14 +69,14 @@ export function HeatPage() {
       </Panel>
       <Panel
         title="Keys over time"
-        about="Keys run from top to bottom. A hot key has a line of its own, in bold. The cluster keeps an hour."
+        about="Keys run from top to bottom. A hot key has a line of its own, in bold. A process keeps an hour, and forgets it when it restarts."
         tools={
           <SegmentedControl
             size="xs"
             aria-label="Accesses"
-            data={['Both', 'Reads', 'Writes']}
+            data={ACCESSES}
             value={kind}
-            onChange={setKind}
+            onChange={value => set({ accesses: value })}
           />
         }
       >

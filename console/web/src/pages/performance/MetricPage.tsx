@@ -24,7 +24,7 @@ const LABELS = {
 };
 
 export function MetricPage({ metric }: { metric: string }) {
-  const [{ by: wanted, column: asked, ...rest }, set] = useParameters();
+  const [{ by: wanted, column: asked, seconds: _, ...rest }, set] = useParameters();
   const where = rest as Labels;
   const labels = Object.entries(LABELS).flatMap(([label, metrics]) => (metrics.test(metric) ? label : []));
   const by = wanted ?? labels.find(label => !where[label]) ?? 'process';

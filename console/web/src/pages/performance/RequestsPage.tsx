@@ -1,8 +1,7 @@
 // How many requests clients send, and how long they take.
 import { SegmentedControl } from '@mantine/core';
-import { useState } from 'react';
 import { Link } from 'wouter';
-import type { Column as Quantile, Series } from '@/api/console';
+import type { Series } from '@/api/console';
 import { CALLS, lastOf, LATENCY, QUANTILES, useFigures } from '@/api/figures';
 import { duration, methodName, rate, sum } from '@/format';
 import { Answer } from '@/parts/Answer';
@@ -10,12 +9,13 @@ import { Stat } from '@/parts/marks';
 import { Metric, NO_CLIENT } from '@/parts/Metric';
 import { Columns, Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
-import { metricPath, withQuery } from '@/paths';
+import { metricPath, useParameters, withQuery } from '@/paths';
 import { PerformancePage } from './PerformancePage';
 import { Traces } from './TracesPage';
 
 export function RequestsPage() {
-  const [quantile, setQuantile] = useState('p99');
+  const [{ percentile }, set] = useParameters();
+  const quantile = QUANTILES.find(([column]) => column === percentile)?.[0] ?? 'p99';
   const whole = useFigures({ metric: LATENCY }, 1);
   const methods = useFigures({ metric: LATENCY, by: ['method'] }, 1);
   const errors =
@@ -45,14 +45,15 @@ export function RequestsPage() {
       rate,
       ({ labels }) => metricPath({ metric: CALLS, where: labels }),
     ),
-    ...QUANTILES.map(([column, name]) =>
-      numbers<Series>(
+    ...QUANTILES.map(([column, name]) => ({
+      ...numbers<Series>(
         name,
         series => lastOf(series, column),
         duration,
         ({ labels }) => metricPath({ metric: LATENCY, where: labels }, column),
       ),
-    ),
+      early: column === 'p99',
+    })),
   ];
   const choice = (
     <SegmentedControl
@@ -60,7 +61,7 @@ export function RequestsPage() {
       my={-4}
       aria-label="Percentile"
       value={quantile}
-      onChange={setQuantile}
+      onChange={value => set({ percentile: value })}
       data={QUANTILES.map(([value, name]) => ({ value, label: name.split(' ')[0] }))}
     />
   );
@@ -95,7 +96,7 @@ export function RequestsPage() {
       </Answer>
       <Columns>
         <Metric title="Requests a second" metric={LATENCY} by={['method']} />
-        <Metric title="Latency" metric={LATENCY} by={['method']} column={quantile as Quantile} tools={choice} />
+        <Metric title="Latency" metric={LATENCY} by={['method']} column={quantile} tools={choice} />
       </Columns>
       <Panel title="By method" about="As the endpoints saw it, over the whole time">
         <Answer to={methods}>

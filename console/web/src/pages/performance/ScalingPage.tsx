@@ -54,8 +54,11 @@ export function ScalingPage() {
           {({ state }) => <State state={state} />}
         </Answer>
         <Answer to={decisions}>
-          {({ events }) => (
-            <Rows rows={events} columns={DECISION_COLUMNS} first={5} empty="Nothing was added or moved lately." />
+          {({ events, silent }) => (
+            <>
+              <Silent names={silent} />
+              <Rows rows={events} columns={DECISION_COLUMNS} first={5} empty="Nothing was added or moved lately." />
+            </>
           )}
         </Answer>
       </Panel>

@@ -132,8 +132,8 @@ function Lane({ span, end, colour }: { span: Span; end: number; colour: string }
   const share = (ns = 0) => `${(100 * ns) / end}%`;
   return (
     <details>
-      <summary className="lane">
-        <span style={{ paddingLeft: (span.depth ?? 0) * 14 }}>
+      <summary className="lane" data-failed={span.error} data-tone={span.error && 'bad'}>
+        <span style={{ paddingLeft: `min(${(span.depth ?? 0) * 14}px, 40%)` }}>
           {span.name} <small className="quiet">{span.process}</small> {span.error && <Tag tone="bad">{span.error}</Tag>}
         </span>
         <span className="track">
@@ -141,7 +141,7 @@ function Lane({ span, end, colour }: { span: Span; end: number; colour: string }
             style={{
               marginLeft: share(span.offsetNs),
               width: share(span.durationNs),
-              background: colour,
+              background: span.error ? 'var(--tone)' : colour,
               opacity: span.pathNs ? 1 : 0.35,
             }}
           />
@@ -151,6 +151,8 @@ function Lane({ span, end, colour }: { span: Span; end: number; colour: string }
       <div data-plain="leaf">
         <Facts
           of={{
+            Span: span.name,
+            Error: span.error,
             Process: <ProcessLink name={span.process} />,
             Machine: <MachineLink name={span.machine} />,
             'Own CPU': duration(span.cpuNs),

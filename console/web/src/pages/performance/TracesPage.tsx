@@ -5,14 +5,16 @@ import { useAsk } from '@/api/client';
 import { ListTraces, type Span, type TraceFilter } from '@/api/console';
 import { useSeconds } from '@/api/figures';
 import { clock, duration, sentence } from '@/format';
-import { Answer } from '@/parts/Answer';
-import { Figure } from '@/parts/Figure';
+import { Answer, Caveat } from '@/parts/Answer';
+import { Figure, Plain } from '@/parts/Figure';
 import { ProcessLink, Tag } from '@/parts/marks';
 import { Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
 import { projectPath, useParameters } from '@/paths';
 import { PerformancePage } from './PerformancePage';
 import { ShapeText } from './shapes';
+
+const LISTED_MAX = 100;
 
 const pathOf = (span: Span) => `/traces/${span.trace}`;
 const COLUMNS: Column<Span>[] = [
@@ -52,7 +54,12 @@ export function Traces(filter: TraceFilter) {
   const [seconds] = useSeconds();
   return (
     <Answer to={useAsk(ListTraces, { ...filter, seconds })}>
-      {({ spans }) => <Rows rows={spans} columns={COLUMNS} empty="No such trace was kept in this time." />}
+      {({ spans, incomplete }) => (
+        <>
+          <Caveat text={incomplete && `Incomplete: ${incomplete}.`} />
+          <Rows rows={spans} columns={COLUMNS} empty="No such trace was kept in this time." />
+        </>
+      )}
     </Answer>
   );
 }
@@ -61,7 +68,15 @@ export function TracesPage() {
   const [{ job, method, project, failed }, set] = useParameters();
   return (
     <PerformancePage>
-      <Panel title="Traces" about="The cluster keeps slow requests, failed ones, and a sample of the others.">
+      <Panel
+        title="Traces"
+        about={
+          <Plain is="scale">
+            The cluster keeps slow requests, failed ones, and a sample of the others. The slowest {LISTED_MAX} that
+            match are listed.
+          </Plain>
+        }
+      >
         <Group align="end">
           {Object.entries({ method, project, job }).map(([name, value = '']) => (
             <TextInput
@@ -79,7 +94,7 @@ export function TracesPage() {
             onChange={() => set({ failed: failed ? '' : 'yes' })}
           />
         </Group>
-        <Traces job={job} method={method} project={project} failed={Boolean(failed)} limit={100} />
+        <Traces job={job} method={method} project={project} failed={Boolean(failed)} limit={LISTED_MAX} />
       </Panel>
     </PerformancePage>
   );

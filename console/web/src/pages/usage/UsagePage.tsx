@@ -4,12 +4,12 @@ import { Link } from 'wouter';
 import { useAsk } from '@/api/client';
 import { GetUsage, ListDatabases, type Price, type Quota, type Usage } from '@/api/console';
 import { bytes, count, shellWord } from '@/format';
-import { Answer, Caveat, Empty } from '@/parts/Answer';
+import { Answer, Caveat, Empty, Problem } from '@/parts/Answer';
 import { Figure } from '@/parts/Figure';
 import { Command, Meter } from '@/parts/marks';
 import { Columns, Page, Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
-import { projectPath, useParameters, withQuery } from '@/paths';
+import { projectPath, useParameters, usePinned, withQuery } from '@/paths';
 import { type Account, accountsOf, amountOf, amountText, costOf, measureName, money, months } from './bill';
 import { Days } from './Days';
 
@@ -17,9 +17,15 @@ const DEFAULT = '(default)';
 const NOTHING = 'No usage was recorded in this time.';
 
 export function UsagePage({ project }: { project?: string }) {
-  const [{ month, day, database }, set] = useParameters();
+  const [{ day: wantedDay, month = wantedDay?.slice(0, 7), database }, set] = useParameters();
   const all = months();
-  const { value, days } = all.find(one => one.value === month) ?? all[0];
+  const { value, label, days } = all.find(one => one.value === month) ?? all[0];
+  const day = days.find(one => one === wantedDay);
+  const mismatch =
+    month && month !== value
+      ? `The month “${month}” is not one of the last thirteen. This is ${label}.`
+      : wantedDay && !day && `“${wantedDay}” is not a day of ${label}. This is the whole month.`;
+  usePinned({ month: month ?? value });
   const usage = useAsk(GetUsage, { from: day ?? days[0], to: day ?? days.at(-1)!, project }, 10);
   const tools = (
     <>
@@ -33,15 +39,16 @@ export function UsagePage({ project }: { project?: string }) {
         aria-label="Day"
         data={[{ value: '', label: 'All days' }, ...days]}
         value={day ?? ''}
-        onChange={event => set({ day: event.target.value })}
+        onChange={event => set({ month: value, day: event.target.value })}
       />
     </>
   );
   return (
     <Page title={project ? `Usage of ${project}${database ? ` / ${database}` : ''}` : 'Usage'} tools={tools}>
+      {mismatch && <Problem>{mismatch}</Problem>}
       <Caveat text={usage.data?.incomplete} />
       <Answer to={usage} height={300}>
-        {usage => <Bill {...usage} project={project} days={days} />}
+        {usage => <Bill {...usage} project={project} month={value} day={day} days={days} />}
       </Answer>
     </Page>
   );
@@ -53,9 +60,12 @@ function Bill({
   rows: all = [],
   quotas,
   project,
+  month,
+  day,
   days,
-}: Usage & { project?: string; days: string[] }) {
-  const [{ month, day, database }] = useParameters();
+}: Usage & { project?: string; month: string; day?: string; days: string[] }) {
+  const [{ database }] = useParameters();
+  const hasToday = (day ? [day] : days).includes(new Date().toISOString().slice(0, 10));
   const rows = all.filter(row => !database || row.database === database);
   const billed = rows.filter(row => row.project);
   const part = project ? 'database' : 'project';
@@ -113,9 +123,9 @@ function Bill({
       <Panel
         title="Cost"
         figure={<Figure parts={parts}>{cost(costOf(billed))}</Figure>}
-        about="Days are in UTC."
+        about={`Days are in UTC.${hasToday ? " Today's cost is provisional, because usage is still being collected." : ''}`}
         tools={
-          <Command>{`strata usage --to ${days[0].slice(0, 7)} --csv${project ? ` --project ${shellWord(project)}` : ''}`}</Command>
+          <Command>{`strata usage --to ${month} --csv${project ? ` --project ${shellWord(project)}` : ''}`}</Command>
         }
       >
         <Days parts={parts} days={days} accounts={accountsOf(billed, part)} currency={currency} />
