@@ -132,6 +132,7 @@ async function operations() {
   await at('/machines/m1', 'the focus stays near an action that has removed its button', async () => {
     await act('Cordon');
     await button('Uncordon…').waitFor();
+    await page.locator('main :focus').waitFor();
     await page.keyboard.press('Tab');
     assert.strictEqual(await page.evaluate(() => document.activeElement.textContent), 'Uncordon…');
     await act('Uncordon');
