@@ -28,7 +28,8 @@ static bool text_matches(struct tab_filter *filter, const struct tab_node *node,
                          struct base_bytes text)
 {
     if (!node->regex)
-        return base_bytes_eq(node->text, text);
+        return node->is_prefix ? base_bytes_starts_with(text, node->text)
+                               : base_bytes_eq(node->text, text);
     filter->effort += (int64_t)text.len * (node->count > TINY_INSTRUCTIONS ? node->count : 1);
     if (filter->effort <= EFFORT_MAX)
         return tab_bridge_regex_match(node->regex, text.data, text.len);

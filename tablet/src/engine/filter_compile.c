@@ -2,7 +2,9 @@
  * filter.c runs. TAB_FILTER_DEPTH_MAX bounds the recursion. */
 #include <math.h>
 
+#include "base/codec.h"
 #include "filter_int.h"
+#include "regex_literal.h"
 
 typedef Google__Bigtable__V2__RowFilter proto_filter;
 
@@ -45,12 +47,23 @@ static struct tab_node *add_node(struct builder *builder, struct chain *chain,
     return node;
 }
 
-static bool is_literal(struct base_bytes pattern)
+/* The node compares bytes, so it needs no RE2, and its bounds hold just what it matches. */
+static void build_literal(struct builder *builder, struct tab_node *node,
+                          struct tab_literal literal)
 {
-    for (size_t i = 0; i < pattern.len; i++)
-        if (pattern.data[i] == 0 || strchr("\\^$.|?*+()[]{}", pattern.data[i]))
-            return false;
-    return true;
+    node->text = literal.text;
+    node->is_prefix = literal.is_prefix;
+    node->low = (struct tab_bound){ .value = literal.text, .set = true };
+    node->high = node->low;
+    if (literal.is_prefix) {
+        struct base_buf end = { 0 };
+        node->high.set = base_prefix_end(literal.text, &end);
+        node->high.open = true;
+        node->high.value = base_buf_keep(builder->arena, &end);
+    }
+    /* In a key, a zero byte ends the family's name. So a reader must not seek to such a name. */
+    if (node->kind == NODE_FAMILY_REGEX && memchr(literal.text.data, 0, literal.text.len))
+        node->kind = NODE_BLOCK;
 }
 
 static struct base_status build_regex(struct builder *builder, struct chain *chain,
@@ -58,9 +71,13 @@ static struct base_status build_regex(struct builder *builder, struct chain *cha
                                       const char *what)
 {
     struct tab_node *node = add_node(builder, chain, kind);
+    struct tab_literal literal;
     node->text = ch_bytes_of(pattern);
-    if (is_literal(node->text))
+    if (tab_regex_literal(node->text, builder->arena, &literal)) {
+        build_literal(builder, node, literal);
+        builder->filter->shortcuts |= TAB_FILTER_HAD_LITERAL;
         return BASE_STATUS_OK;
+    }
     char error[160] = "";
     node->regex = tab_bridge_regex_new(pattern.data, pattern.len, error, sizeof(error));
     if (!node->regex)

@@ -48,9 +48,10 @@ struct tab_node {
     /* parameters */
     struct tab_bridge_regex *regex; /* NULL: it is plain `text` */
     struct base_bytes text;         /* pattern, label, mask, or family of a column range */
-    struct tab_bound low, high;
-    int64_t start, end; /* times; end 0: none */
-    int64_t count;      /* of cells, or of the regex's instructions */
+    bool is_prefix;                 /* Any bytes may follow the plain text. */
+    struct tab_bound low, high;     /* of a range, or of all that the plain text matches */
+    int64_t start, end;             /* times; end 0: none */
+    int64_t count;                  /* of cells, or of the regex's instructions */
     double probability;
     struct tab_node **branches; /* interleave: all; condition: predicate, true, false (or NULL) */
     size_t branch_count;

@@ -35,6 +35,8 @@ static position in_family(const struct tab_node *node, position at)
         at.kind = may_match(node, at.family) ? at.kind : TAB_FAMILY_END;
         return at;
     }
+    if (node->is_prefix && base_bytes_starts_with(at.family, node->text))
+        return at;
     int order = base_bytes_cmp(at.family, node->text);
     if (order < 0)
         return tab_column_start(node->text, BASE_BYTES_EMPTY);
@@ -57,9 +59,8 @@ static position in_bounds(struct tab_bound low, struct tab_bound high, position 
 
 static position in_qualifiers(struct tab_filter *filter, struct tab_node *node, position at)
 {
-    struct tab_bound literal = { node->text, true };
     if (!node->regex)
-        return in_bounds(literal, literal, at);
+        return in_bounds(node->low, node->high, at);
     if (at.kind != TAB_IN_COLUMN || may_match(node, at.qualifier))
         return at;
     at.timestamp_us = TAB_COLUMN_END;
@@ -219,7 +220,12 @@ void tab_filter_clip(const struct tab_filter *filter, struct tab_span **spans, s
         node = node->next;
     if (!node || node->kind != NODE_ROW_REGEX || (*count == 1 && (*spans)->point))
         return;
-    size_t match_count;
-    struct tab_span *matches = tab_regex_spans(node->text, filter->arena, &match_count);
+    size_t match_count = 1;
+    struct tab_span literal = { .start = node->low.value, .end = node->high.value };
+    struct tab_span *matches = &literal;
+    if (node->regex)
+        matches = tab_regex_spans(node->text, filter->arena, &match_count);
+    else if (!node->is_prefix)
+        literal.end = tab_key_after(filter->arena, node->text);
     tab_spans_intersect(matches, match_count, filter->arena, spans, count);
 }

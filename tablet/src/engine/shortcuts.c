@@ -22,8 +22,9 @@ void tab_shortcuts_probe(struct ch_env *env, uint32_t taken)
         "tablet filter made passes",
         "tablet large value left out",
         "tablet empty range met",
+        "tablet filter compared a literal",
     };
-    _Static_assert(1 << (sizeof(by_bit) / sizeof(by_bit[0]) - 1) == TAB_MET_EMPTY_RANGE,
+    _Static_assert(1 << (sizeof(by_bit) / sizeof(by_bit[0]) - 1) == TAB_FILTER_HAD_LITERAL,
                    "each bit has a name");
     for (; taken; taken &= taken - 1)
         ch_sim_probe(env, by_bit[__builtin_ctz(taken)]);

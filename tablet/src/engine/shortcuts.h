@@ -22,6 +22,7 @@ enum tab_shortcut {
     TAB_FILTER_MADE_PASSES = 1 << 13,
     TAB_VALUE_LEFT_OUT = 1 << 14,
     TAB_MET_EMPTY_RANGE = 1 << 15,
+    TAB_FILTER_HAD_LITERAL = 1 << 16,
 };
 
 /* Calls ch_sim_probe for each bit of `taken`. */

@@ -1,10 +1,13 @@
 /* Every kind of RowFilter does what google.bigtable.v2 says, over one row written out below; and
  * what is wrong is refused by name. Rows of the table: a filter as a small tree, and the cells
  * it lets through, in order. */
+#include <ctype.h>
 #include <stdio.h>
 
 #include "chassis/proto.h"
 #include "engine/filter.h"
+#include "engine/regex_literal.h"
+#include "sstable/sstable_bridge.h"
 #include "test.h"
 
 typedef Google__Bigtable__V2__RowFilter F;
@@ -333,4 +336,159 @@ Test(filter, no_match_takes_seconds)
     cr_assert_eq(verdict_on(regex(CASE(VALUE_REGEX_FILTER), "x.*foo.*"), 1, 100 << 20), BASE_OK);
     cr_assert_eq(verdict_on(list(CASE(CHAIN), 40, keys), 4096, 1), BASE_RESOURCE_EXHAUSTED);
     base_arena_free(&arena);
+}
+
+/* Java's and .NET's clients escape each byte but letters, digits, "_" and those above 127. */
+static struct base_bytes escaped(struct base_bytes text, const char *suffix)
+{
+    struct base_buf pattern = { 0 };
+
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t byte = text.data[i];
+
+        if (byte == 0)
+            base_buf_put_str(&pattern, "\\x00");
+        else
+            base_buf_printf(&pattern, isalnum(byte) || byte == '_' || byte > 127 ? "%c" : "\\%c",
+                            byte);
+    }
+    base_buf_put_str(&pattern, suffix);
+    return base_buf_keep(&arena, &pattern);
+}
+
+static const int REGEX_KINDS[] = { CASE(ROW_KEY_REGEX_FILTER), CASE(FAMILY_NAME_REGEX_FILTER),
+                                   CASE(COLUMN_QUALIFIER_REGEX_FILTER), CASE(VALUE_REGEX_FILTER) };
+
+static F *binary_regex(int kind, struct base_bytes pattern)
+{
+    F *filter = make(kind);
+
+    filter->value_regex_filter = ch_data_of(pattern);
+    return filter;
+}
+
+static void count_cell(void *count, const struct tab_out_cell *cell)
+{
+    ++*(int *)count;
+}
+
+/* Whether a cell passes that has the text as its row key, family, qualifier and value. If it does,
+ * neither the filter's ranges of rows nor its seeks may leave it out. */
+static bool lets_pass(struct tab_filter *filter, struct base_bytes text)
+{
+    CH_FIBER_ENTRY(); /* a filter without a claim never waits */
+    const struct tab_family family = { .name = text, .id = 1 };
+    const struct tab_cell_view cell = { .family = &family, .qualifier = text, .value = text };
+    struct tab_span all_rows = { 0 }, *spans = &all_rows;
+    size_t span_count = 1;
+    int count = 0;
+    bool done;
+
+    if (tab_filter_begin(filter, text, 0, count_cell, &count))
+        cr_assert_eq(base_status_drop(tab_filter_push(filter, &cell, &done)), BASE_OK);
+    if (count == 0)
+        return false;
+    tab_filter_clip(filter, &spans, &span_count);
+    cr_assert(span_count == 1 && tab_range_holds(spans->start, spans->end, text));
+
+    struct tab_read_hint hint = tab_filter_hint(filter, nullptr);
+    const struct tab_cell_position at = tab_column_start(text, text);
+    const struct tab_cell_position before[] = { at, tab_column_start(text, BASE_BYTES_EMPTY),
+                                                tab_column_start(BASE_BYTES_EMPTY, text) };
+
+    for (size_t i = 0; i < 3; i++) {
+        struct tab_cell_position need = hint.need(hint.self, before[i]);
+
+        cr_assert_not(tab_cell_position_is_before(&at, &need));
+    }
+    return true;
+}
+
+/* Compares each kind of filter with RE2, on the literal's text and on strings that are near it. */
+static void compare_with_re2(struct base_bytes pattern, struct base_bytes text)
+{
+    const char *name = base_bytes_show(&arena, pattern, 100);
+    struct tab_bridge_regex *re2 = tab_bridge_regex_new(pattern.data, pattern.len, nullptr, 0);
+    uint8_t *other = base_arena_alloc(&arena, text.len + 1);
+
+    cr_assert(re2, "%s is no valid pattern", name);
+    for (size_t k = 0; k < 4; k++) {
+        struct tab_filter *filter;
+
+        cr_assert_eq(base_status_drop(tab_filter_compile(binary_regex(REGEX_KINDS[k], pattern),
+                                                         nullptr, &arena, &filter)),
+                     BASE_OK);
+        for (size_t len = text.len - (text.len > 0); len <= text.len + 1; len++) {
+            for (const char *last = "=\n\xff"; *last; last++) { /* "=" changes no byte */
+                memcpy(other, text.data, text.len);
+                other[text.len] = 0;
+                if (len > 0 && *last != '=')
+                    other[len - 1] = (uint8_t)*last;
+                if (REGEX_KINDS[k] == CASE(FAMILY_NAME_REGEX_FILTER) && memchr(other, 0, len))
+                    continue; /* No family has such a name. */
+                cr_assert_eq(lets_pass(filter, base_bytes(other, len)),
+                             tab_bridge_regex_match(re2, other, len), "%s on %s, kind %zu", name,
+                             base_bytes_show(&arena, base_bytes(other, len), 100), k);
+            }
+        }
+        tab_filter_destroy(filter);
+    }
+    tab_bridge_regex_free(re2);
+}
+
+/* What is taken for a literal must be valid for RE2, and match the same strings. The patterns are
+ * all sequences of up to three of these pieces, and every byte plain, quoted and as clients send
+ * it. */
+Test(filter, literals_match_as_in_re2)
+{
+    static const char *const pieces[] = { "a", "C",    "*",    "\\",  "\\C*",  "\\C",     "\\\\",
+                                          "x", "\\x0", "\\x",  "F",   "\\x00", "\\xfF",   "\xff",
+                                          "?", "\\.",  "\\\n", "\\Q", "{2}",   "\xc3\xa9" };
+    enum { PIECES = sizeof(pieces) / sizeof(pieces[0]) };
+    struct tab_literal literal;
+    int literals = 0;
+
+    for (size_t number = 0; number <= PIECES * (1 + PIECES * (1 + PIECES)); number++) {
+        const char *pattern = "";
+
+        for (size_t rest = number; rest-- > 0; rest /= PIECES)
+            pattern = base_arena_printf(&arena, "%s%s", pattern, pieces[rest % PIECES]);
+        if (tab_regex_literal(base_bytes_str(pattern), &arena, &literal)) {
+            compare_with_re2(base_bytes_str(pattern), literal.text);
+            literals++;
+        }
+        base_arena_free(&arena);
+    }
+    cr_assert_gt(literals, 1000);
+    for (int byte = 0; byte < 256; byte++) {
+        const uint8_t quoted[] = { '\\', (uint8_t)byte, '7' };
+        const struct base_bytes text = base_bytes(quoted + 1, 2);
+        const struct base_bytes patterns[] = { escaped(text, ""), escaped(text, "\\C*"), text,
+                                               base_bytes(quoted, 3) };
+
+        for (size_t i = 0; i < 4; i++) {
+            if (tab_regex_literal(patterns[i], &arena, &literal))
+                compare_with_re2(patterns[i], literal.text);
+            else
+                cr_assert_geq(i, 2, "a client's form of byte %d is no literal", byte);
+        }
+    }
+    base_arena_free(&arena);
+}
+
+/* An exact value or a prefix costs no more than a comparison, so no size is too much for it. */
+Test(filter, literals_are_never_too_complex)
+{
+    const struct base_bytes id = BASE_BYTES_LIT("0f8fad5b-d9cb-469f\0\xe9 a165.70867728950e");
+    static const char *const suffixes[] = { "", "\\C*", ".*" };
+
+    for (size_t i = 0; i < 3; i++) {
+        enum base_code code = i < 2 ? BASE_OK : BASE_RESOURCE_EXHAUSTED;
+        struct base_bytes pattern = escaped(id, suffixes[i]);
+
+        cr_assert_eq(verdict_on(binary_regex(CASE(VALUE_REGEX_FILTER), pattern), 1, 5 << 20), code);
+        cr_assert_eq(verdict_on(binary_regex(CASE(ROW_KEY_REGEX_FILTER), pattern), 5 << 20, 1),
+                     code);
+        base_arena_free(&arena);
+    }
 }

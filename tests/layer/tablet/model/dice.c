@@ -169,13 +169,14 @@ static const char *some_leaf(int may)
 {
     switch (roll(12)) {
     case 0:
-        return ONE_OF("'rowKeyRegexFilter':<[ab].*>",
+        return ONE_OF("'rowKeyRegexFilter':<[ab].*>", "'rowKeyRegexFilter':<a\\C*>",
                       TEXT("'rowKeyRegexFilter':<%s>", model_keys[ROWS / 2]),
                       "'blockAllFilter':true");
     case 1:
-        return TEXT("'familyNameRegexFilter':'%s'", ONE_OF("a", "b", "[acd]"));
+        return TEXT("'familyNameRegexFilter':'%s'", ONE_OF("a", "b", "[acd]", "b\\\\C*"));
     case 2:
-        return TEXT("'columnQualifierRegexFilter':<%s>", ONE_OF("p", "pq", "p.*", "o|r", "p|q.*"));
+        return TEXT("'columnQualifierRegexFilter':<%s>",
+                    ONE_OF("p", "pq", "p.*", "o|r", "p|q.*", "p\\C*"));
     case 3:
         return some_columns();
     case 4:

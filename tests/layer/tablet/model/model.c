@@ -170,12 +170,15 @@ static struct list unite(struct run *run, struct list a, struct list b)
     return all;
 }
 
-/* Knows letters, classes, and ".*" at the end. */
+/* Knows letters, classes, and ".*" or "\C*" at the end. */
 static bool matches(struct run *run, ProtobufCBinaryData regex, struct base_bytes text)
 {
     char *pattern = base_bytes_cstr(run->arena, ch_bytes_of(regex)), *dot = strchr(pattern, '.');
     if (dot)
         *dot = '*';
+    char *any = strstr(pattern, "\\C*");
+    if (any)
+        memset(any, '*', 2);
     return fnmatch(base_arena_printf(run->arena, "@(%s)", pattern),
                    base_bytes_cstr(run->arena, text), FNM_EXTMATCH) == 0;
 }

@@ -60,7 +60,8 @@ static const char *const shortcuts[] = {
     "tablet filter sought a column",
     "tablet filter sought a time",
     "tablet filter sought a regex's range",
-    "tablet filter made passes", /* a condition reads the row again, and holds no cells */
+    "tablet filter compared a literal", /* an escaped pattern, alone or before \C*, needs no RE2 */
+    "tablet filter made passes",        /* a condition reads the row again, and holds no cells */
 
     /* ---- SQL. The stages check again all that is pushed down, except for order and limit. ---- */
     "sql schema cached",
