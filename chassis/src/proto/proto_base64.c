@@ -1,4 +1,5 @@
 /* proto_base64.c: see proto_json.h. */
+#include "chassis/base64.h"
 #include "proto_json.h"
 
 void ch__base64_put(struct base_buf *out, struct base_bytes bytes)
@@ -16,6 +17,13 @@ void ch__base64_put(struct base_buf *out, struct base_bytes bytes)
         for (size_t j = 0; j < 4; j++)
             quad[j] = j > have ? '=' : (uint8_t)alphabet[bits >> (18 - 6 * j) & 63];
     }
+}
+
+struct base_bytes ch_base64_of(struct base_arena *arena, struct base_bytes bytes)
+{
+    struct base_buf text = { 0 };
+    ch__base64_put(&text, bytes);
+    return base_buf_keep(arena, &text);
 }
 
 static int digit_of(uint8_t c)

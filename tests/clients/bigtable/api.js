@@ -12,13 +12,14 @@ const methods = new Map(Object.entries(definition).filter(([name, value]) => /^g
 const client = new grpc.Client(process.env.BIGTABLE_EMULATOR_HOST, grpc.credentials.createInsecure());
 const called = new Set();
 
-// `name` may leave out the service. The answer of a stream is an array.
+// `name` may leave out the service. The answer of a stream is an array. An error has the `replies` that came before it.
 function call(name, request, signal) {
   const [whole, method] = [...methods].find(([key]) => `.${key}`.endsWith(`.${name}`)), replies = [];
   called.add(whole);
   return new Promise((resolve, reject) => {
     const stream = client.makeServerStreamRequest(method.path, method.requestSerialize, method.responseDeserialize, request, { deadline: Date.now() + 60000 });
-    stream.on('data', reply => replies.push(reply)).on('error', reject).on('end', () => resolve(method.responseStream ? replies : replies[0]));
+    stream.on('data', reply => replies.push(reply)).on('error', error => reject(Object.assign(error, { replies })))
+      .on('end', () => resolve(method.responseStream ? replies : replies[0]));
     if (signal) signal.addEventListener('abort', () => stream.cancel());
   });
 }

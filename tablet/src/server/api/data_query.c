@@ -6,6 +6,7 @@
 #include "chassis/leave.h"
 #include "chassis/query_stats.h"
 #include "data.h"
+#include "error_details.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "google/rpc/error_details.pb-c.h"
 #include "metadata/materialized.h"
@@ -122,17 +123,11 @@ static void add_expiry(struct ch_call *call, const struct base_status *status)
         violation = GOOGLE__RPC__PRECONDITION_FAILURE__VIOLATION__INIT,
         *violations = &violation;
     Google__Rpc__PreconditionFailure failure = GOOGLE__RPC__PRECONDITION_FAILURE__INIT;
-    Google__Rpc__Status whole = GOOGLE__RPC__STATUS__INIT;
-    struct base_arena *arena = ch_call_arena(call);
     violation.type = ch_data_str("PREPARED_QUERY_EXPIRED");
-    violation.description = whole.message = ch_data_str(base_status_text(status));
+    violation.description = ch_data_str(base_status_text(status));
     failure.violations = &violations;
     failure.n_violations = 1;
-    Google__Protobuf__Any *details = ch_any_of(arena, &failure.base);
-    whole.code = status->code;
-    whole.details = &details;
-    whole.n_details = 1;
-    ch_call_add_trailer(call, "grpc-status-details-bin", ch_proto_bytes(arena, &whole.base));
+    tab_add_error_detail(call, status, &failure.base);
 }
 
 static void record(const struct execution *run, struct sql_summary summary, enum base_code code)

@@ -5,6 +5,7 @@
 #include "chassis/proto.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"
+#include "error_details.h"
 
 typedef Google__Bigtable__V2__ReadRowsResponse__CellChunk cell_chunk;
 
@@ -28,6 +29,7 @@ void tab_row_sender_init(struct tab_row_sender *sender, struct tab_large_rows *r
 static void let_go(struct tab_row_sender *sender)
 {
     base_buf_free(&sender->row);
+    base_buf_free(&sender->key);
     if (sender->has_place)
         ch_sem_release(&sender->rows->places, 1);
     if (sender->larger)
@@ -60,11 +62,11 @@ static CH_WAITS struct base_status add_part(struct tab_row_sender *sender,
                                             const Google__Bigtable__V2__ReadRowsResponse *message)
 {
     size_t size = sender->row.len + ch_proto_size(&message->base);
+    /* Only a row's first chunk has its key. A message that ends in a row has no other row. */
+    if (message->n_chunks && message->chunks[0]->row_key.len)
+        base_buf_set(&sender->key, ch_bytes_of(message->chunks[0]->row_key));
     if (size > TAB_ROW_BYTES_MAX)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "a row is larger than %d MiB, which is the most that can be read "
-                                "at once: ask for fewer columns or versions of it",
-                                TAB_ROW_BYTES_MAX >> 20);
+        return tab_large_row_error(sender->call, base_buf_bytes(&sender->key));
     struct base_status status = acquire(sender, &sender->rows->places, &sender->has_place);
     if (!base_failed(status) && size > TAB_ROW_PLACE)
         status = acquire(sender, &sender->rows->larger, &sender->larger);

@@ -37,13 +37,14 @@ struct tab_row_sender {
     bool parts;          /* the caller accepts a row in parts */
     bool in_row;         /* the last message ended inside a row */
     struct base_buf row; /* its parts, encoded */
+    struct base_buf key; /* its key */
     bool has_place, larger;
     const struct tab_claim *claim; /* of the cursor that is open; NULL: there is none */
 };
 void tab_row_sender_init(struct tab_row_sender *sender, struct tab_large_rows *rows,
                          struct ch_call *call, bool parts);
 void tab_row_sender_destroy(struct tab_row_sender *sender);
-/* FAILED_PRECONDITION: the row is larger than TAB_ROW_BYTES_MAX. */
+/* FAILED_PRECONDITION: the row is larger than TAB_ROW_BYTES_MAX (error_details.h). */
 struct base_status tab_row_sender_send(
     struct tab_row_sender *sender,
     const Google__Bigtable__V2__ReadRowsResponse *message) CH_WAITS BASE_MUST_CHECK;
