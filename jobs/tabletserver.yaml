@@ -10,7 +10,7 @@ after: [tabletmaster]
 variants:
   - when: [emulator] # small caches, so that all tasks fit a container of 512 MiB
     tasks: 1
-    args: [--memtable-bytes=8MiB, --memory-bytes-max=64MiB, --block-cache-bytes=32MiB, --in-memory-bytes=16MiB, --index-cache-bytes=32MiB]
+    args: [--memtable-bytes=8MiB, --memory-bytes-max=64MiB, --block-cache-bytes=32MiB, --in-memory-bytes=16MiB, --index-cache-bytes=32MiB, --gc-grace=true]
   - when: [multi-host]
     spread: machine
   - unless: [multi-host] # one address leads to one task

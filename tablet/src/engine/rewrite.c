@@ -257,6 +257,7 @@ struct base_status tab_rewrite(struct tab_shelf *shelf, const Strata__Tablet__V1
     tab_row_reader_init(&keep.reader, NULL, work.schema, ranges, job->n_ranges, job->clean_seq,
                         job->now_us - job->rules_lag_us);
     keep.reader.gaps = job->gaps;
+    keep.reader.spared_from_seq = job->spared_from_seq;
     struct tab_merge *merge = sources_merge(&work, memtables, memtable_count);
     struct base_status status = BASE_STATUS_OK;
     work.start = job->start.len ? row_key(arena, job->start) : TAB_CHANGES_END;

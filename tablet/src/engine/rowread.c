@@ -220,11 +220,12 @@ static bool admit_cell(struct tab_row_reader *reader, const struct tab_key *key)
     BASE_ASSERT(!reader->any_in_column || key->timestamp_us < reader->last_timestamp);
     reader->any_in_column = true;
     reader->last_timestamp = key->timestamp_us;
+    bool spared = reader->spared_from_seq && key->seq >= reader->spared_from_seq;
     reader->last_live =
         !deleted(reader, key) &&
         (reader->family->gc.kind == TAB_GC_KEEP ||
          !tab_gc_drops(&reader->family->gc, reader->gaps ? 0 : reader->version_index++,
-                       key->timestamp_us, reader->now_us));
+                       key->timestamp_us, spared ? 0 : reader->now_us));
     return reader->last_live;
 }
 
@@ -465,7 +466,9 @@ static bool counts_versions(const struct tab_gc *gc, uint64_t counted)
 
 static bool is_garbage(const struct tab_row_reader *reader, int64_t timestamp_us)
 {
-    return tab_gc_drops(&reader->family->gc, reader->version_index, timestamp_us, reader->now_us);
+    /* The caller skips all older cells too, but one of them may be spared. */
+    int64_t now_us = reader->spared_from_seq ? 0 : reader->now_us;
+    return tab_gc_drops(&reader->family->gc, reader->version_index, timestamp_us, now_us);
 }
 
 /* Finds the end of the dead entries that begin with this one. Returns the number below which

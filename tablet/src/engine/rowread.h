@@ -78,6 +78,7 @@ struct tab_row_reader {
     bool knows_around;
     uint64_t snapshot; /* entries with greater numbers are not seen */
     int64_t now_us;
+    uint64_t spared_from_seq; /* Cells from this number on are never too old. 0: there are none. */
     struct tab_read_hint hint;
     struct base_buf row, plain; /* the current row, encoded and not */
     /* What follows the row in the keys of the current column; empty: there is none. The column and

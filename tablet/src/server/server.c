@@ -276,6 +276,7 @@ static void init_store(struct tab_server *server)
     tab_shelf_init(&store->shelf, server->env, server->blk, config->shelf);
     init_compactions(server);
     store->memtable_bytes = config->memtable_bytes;
+    store->gc_grace = config->gc_grace;
     tab_store_rooms_init(store, config->memory_bytes_max);
     tab_rowlocks_init(&store->rowlocks);
     store->rows_read = ch_counter(server->env, "strata_tablet_rows_read_total", "", "Rows read");
@@ -506,6 +507,9 @@ static const struct ch_config_key keys[] = {
                    "raises the rate, and clients can lower it; 0: no limit"),
     CH_CONFIG(tab_server_config, compactor_bytes, "compactor-bytes", CH_CONFIG_SIZE, "2MiB",
               "compactions of this size or more go to a compactor"),
+    CH_CONFIG(tab_server_config, gc_grace, "gc-grace", CH_CONFIG_BOOL, "false",
+              "keep an expired cell readable for one to two seconds after its write; the emulator "
+              "sets it"),
     CH_CONFIG(tab_server_config, split_bytes, "tablet-split-bytes", CH_CONFIG_SIZE, "256MiB",
               "size at which a tablet splits; 0: never"),
     CH_CONFIG(tab_server_config, metadata_split_bytes, "metadata-split-bytes", CH_CONFIG_SIZE,

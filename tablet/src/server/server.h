@@ -11,6 +11,7 @@
 
 struct tab_server_config {
     uint64_t memtable_bytes, memory_bytes_max, log_segment_bytes, split_bytes, large_rows_bytes;
+    bool gc_grace;
     struct tab_shelf_limits shelf;
     uint64_t compaction_bytes_per_s, compactor_bytes;
     int64_t compactions, log_segments_max, log_pipeline;

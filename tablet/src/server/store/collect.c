@@ -49,6 +49,7 @@ void tab_collect_limit(const struct tab_tablet *tablet, size_t memtables,
         return;
     int64_t rules_us = tab_collect_time_us(tablet, memtables, job->now_us);
     job->rules_lag_us = job->now_us - rules_us;
+    job->spared_from_seq = tab_grace_from_seq(&tablet->grace, ch_now(tablet->store->env));
     job->gaps |= rules_us == 0; /* No cell is old at that time, and this stops the counting. */
     job->others = BASE_NEW_ARRAY(arena, Strata__Tablet__V1__SstableMeta *, view->file_count);
     for (size_t i = 0; i < view->file_count; i++) {

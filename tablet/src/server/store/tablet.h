@@ -32,6 +32,7 @@
 #include "metadata/metadata.h"
 #include "engine/mutation.h"
 #include "placing/load.h"
+#include "grace.h"
 #include "room.h"
 #include "rowlock.h"
 #include "engine/rowread.h"
@@ -89,6 +90,7 @@ struct tab_store {
     char address[TAB_ADDRESS_BYTES];
     uint64_t next_file;
     uint64_t memtable_bytes; /* size at which a memtable is frozen */
+    bool gc_grace;           /* New writes are spared from the rules on age (grace.h). */
     struct tab_room rooms[TAB_LEVELS];
     LIST_HEAD(, tab_loan) loans; /* newest first */
     struct ch_sem key_copies;    /* bytes, for edits that are much larger than their requests */
@@ -201,6 +203,7 @@ struct tab_tablet {
         uint64_t uncovering;   /* It deleted versions, and may have left older ones. */
         uint64_t adding;       /* It may have added to an aggregate that has a garbage rule. */
     } last_seq;
+    struct tab_grace grace;
     uint64_t rule_changes;   /* So often its garbage rules have changed on this server. */
     uint64_t unrecorded_seq; /* of its last write that entered the log without a change stream */
 };

@@ -201,6 +201,7 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
                         ch_expiry_us(tablet->store->env));
     cursor->reader.hint = hint;
     cursor->reader.flushed_seq = tablet->flushed_seq;
+    cursor->reader.spared_from_seq = tab_grace_from_seq(&tablet->grace, ch_now(tablet->store->env));
     cursor->empty = NULL;
     if (!row)
         share_empty_ranges(cursor);

@@ -172,6 +172,8 @@ static void on_applied(struct tab_op *op, uint64_t segment, const struct base_st
     struct base_bytes spans = op->spans;
     if (!base_failed(*status)) {
         tab__replay(tablet, op->record.seq, op->record.kind, op->record.body, segment);
+        if (tablet->store->gc_grace)
+            tab_grace_note(&tablet->grace, op->record.seq, ch_now(tablet->store->env));
         if (op->record.seq == tablet->unrecorded_seq && tablet->schema->stream)
             ch_cond_broadcast(&tablet->changed);
         tablet->writes += write->rows;
