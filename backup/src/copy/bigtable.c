@@ -7,6 +7,7 @@
 #include "resources.h"
 #include "strata/tablet/v1/tablet.strata.h"
 #include "tablet/locality.h"
+#include "tablet/mark.h"
 
 #define INSTANCE_ADMIN (&google__bigtable__admin__v2__bigtable_instance_admin__service)
 #define TABLE_ADMIN (&google__bigtable__admin__v2__bigtable_table_admin__service)
@@ -318,6 +319,8 @@ static CH_WAITS struct base_status standard_write(struct bak__resources *r,
     if (view)
         view->_strata_omits_nulls_case =
             GOOGLE__BIGTABLE__ADMIN__V2__MATERIALIZED_VIEW___STRATA_OMITS_NULLS_STRATA_OMITS_NULLS;
+    if (resource->kind == BAK__KIND(LOGICAL_VIEW))
+        text_set(wanted, "etag", BASE_BYTES_LIT(TAB_RESTORED_ETAG));
     if (resource->kind == BAK__KIND(INSTANCE))
         BASE_TRY(cluster_attach(r, next, (void *)request));
     struct base_status status = call(r, create, request, &reply);

@@ -16,6 +16,9 @@
 #include "strata/tablet/v1/tablet.pb-c.h"
 
 #define TAB_MARKS "/%s/restores/tables" /* %s is the cell */
+/* A restore creates a logical view with this etag. The view may then have a query that an older
+ * release accepted, and that is refused for a new view. */
+#define TAB_RESTORED_ETAG "restored"
 
 /* All results are in `arena`. */
 struct tab_marking {

@@ -38,10 +38,11 @@ struct tab_mview {
 };
 
 /* Checks meta->query, and fills in the rest of a new view's definition. The view's table must have
- * the families of meta->stored, numbered from 1. */
+ * the families of meta->stored, numbered from 1. `is_copy`: Strata has stored the view before, so
+ * it may have a query that is refused for others (sql_lower_precisions). */
 struct base_status tab_mview_define(const struct tab_catalog *catalog,
-                                    Strata__Tablet__V1__MaterializedMeta *meta) CH_WAITS
-    BASE_MUST_CHECK;
+                                    Strata__Tablet__V1__MaterializedMeta *meta,
+                                    bool is_copy) CH_WAITS BASE_MUST_CHECK;
 /* The definition is borrowed until tab_mview_close. */
 struct base_status tab_mview_open(const Strata__Tablet__V1__MaterializedMeta *meta,
                                   struct tab_mview *view) BASE_MUST_CHECK;

@@ -261,6 +261,7 @@ struct base_status tab_mview_open(const Strata__Tablet__V1__MaterializedMeta *me
 {
     *view = parse(meta->query);
     view->plan->omits_nulls = meta->omits_nulls;
+    sql_lower_precisions(view->plan->query);
     struct base_status status = compile(
         view, tab_sql_table_of(meta->input, ch_bytes_of(meta->source), &view->plan->query->arena));
     if (base_failed(status))
@@ -303,9 +304,11 @@ static CH_WAITS struct base_status define(const struct tab_catalog *catalog, str
 }
 
 struct base_status tab_mview_define(const struct tab_catalog *catalog,
-                                    Strata__Tablet__V1__MaterializedMeta *meta)
+                                    Strata__Tablet__V1__MaterializedMeta *meta, bool is_copy)
 {
     struct tab_mview view = parse(meta->query);
+    if (!is_copy)
+        sql_refuse_high_precisions(view.plan->query);
     struct base_status status = define(catalog, &view, meta);
     tab_mview_close(&view);
     return status;

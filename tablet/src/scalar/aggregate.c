@@ -138,11 +138,11 @@ static void add_to_sketch(struct sql_work *work, struct sql_total *total, int64_
                           const struct sql_value *args, size_t count)
 {
     int64_t precision = count > 1 ? args[1].i : SQL_HLL_PRECISION;
-    if (precision < SQL_HLL_PRECISION_MIN || precision > SQL_HLL_PRECISION_MAX ||
+    if (precision < SQL_HLL_PRECISION_MIN || precision > SQL_HLL_PRECISION ||
         (total->hll.precision && total->hll.precision != precision))
         sql_fail(work, BASE_OUT_OF_RANGE,
                  "The precision of HLL_COUNT.INIT must be a constant from %d to %d",
-                 SQL_HLL_PRECISION_MIN, SQL_HLL_PRECISION_MAX);
+                 SQL_HLL_PRECISION_MIN, SQL_HLL_PRECISION);
     keep(work, total, args[0]);
     total->hll.precision = (uint32_t)precision;
     total->hll.kept_count++;

@@ -4,10 +4,10 @@
 
 #include "function.h"
 
-enum { SQL_HLL_PRECISION_MIN = 10, SQL_HLL_PRECISION = 15, SQL_HLL_PRECISION_MAX = 24 };
+enum { SQL_HLL_PRECISION_MIN = 10, SQL_HLL_PRECISION = 15 /* the default, and the highest */ };
 
 /* Makes one sketch of an array. Its first `sketch_count` elements are sketches, and the others are
- * values to count. A precision above SQL_HLL_PRECISION is lowered to that. */
+ * values to count. */
 struct sql_value sql_hll_sketch(struct sql_work *work, struct sql_value array, size_t sketch_count,
                                 unsigned precision);
 /* The number of distinct values in a sketch. NULL has none. */

@@ -37,6 +37,11 @@ struct base_bytes sql_table_id(const struct sql_query *query);
 /* That ID is a logical view's, whose query is `text` (borrowed until sql_close). Afterwards
  * sql_table_id is the one that the view reads. */
 void sql_expand_view(struct sql_query *query, struct base_bytes text);
+/* For the query of a stored view, before it is compiled. A precision of HLL_COUNT.INIT that is too
+ * high counts as the highest, where any other query fails. sql_expand_view does this by itself. */
+void sql_lower_precisions(struct sql_query *query);
+/* For the query of a new view. It fails if sql_lower_precisions could change its meaning. */
+void sql_refuse_high_precisions(struct sql_query *query);
 
 struct sql_family {
     struct base_bytes name;

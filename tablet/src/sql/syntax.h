@@ -66,6 +66,8 @@ struct sql_source {
     uint32_t view_at;        /* its place, which all nodes of the view's query have too */
 };
 void sql_parse(struct sql_source *source);
+/* sql_lower_precisions for one tree. False: each precision is a number that is allowed anyway. */
+bool sql_lower_precisions_in(struct sql_node *node, struct base_arena *arena);
 /* Adds line and column to the text, and for UNIMPLEMENTED "is not supported". */
 void sql_fail_at(struct sql_source *source, uint32_t at, enum base_code code, const char *format,
                  ...) BASE_PRINTF(4, 5);

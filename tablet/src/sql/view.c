@@ -49,6 +49,7 @@ void sql_expand_view(struct sql_query *query, struct base_bytes text)
     source->view = source->view ?: id;
     source->view_at = table->at;
     source->table_id = view.table_id;
+    sql_lower_precisions_in(view.root, &query->arena);
     move_to(view.root, table->at);
     *table = *view.root;
     query->views_crc = base_crc32c(query->views_crc, text.data, text.len);

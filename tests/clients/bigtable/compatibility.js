@@ -271,9 +271,8 @@ const sections = {
         await refuses(12, name, () => call('PrepareQuery', { instance_name: instance, query }));
       await refuses(3, /Function not found/, () => call('PrepareQuery', { instance_name: instance, query: 'SELECT NONSENSE()' }));
     }, 'has most of them'],
-    ['ExecuteQuery', '`HLL_COUNT.INIT` lowers a precision above 15 to 15.', async () => {
-      const query = "SELECT IF(HLL_COUNT.INIT(_key, 24) = HLL_COUNT.INIT(_key, 15), 'same', 'other') FROM t";
-      assert((await call('ExecuteQuery', { instance_name: instance, query }))[1].results.proto_rows_batch.batch_data.includes('same'));
+    ['ExecuteQuery', '`HLL_COUNT.INIT` refuses a precision above 15.', async () => {
+      await refuses(11, /from 10 to 15/, () => call('ExecuteQuery', { instance_name: instance, query: 'SELECT HLL_COUNT.INIT(_key, 16) FROM t' }));
     }, 'keeps precisions up to 24'],
     ['CreateAuthorizedView UpdateAuthorizedView GetAuthorizedView ListAuthorizedViews DeleteAuthorizedView',
       'An [authorized view](../guide/bigtable.md#authorized-views) shows only its rows and columns. A write outside them gets PERMISSION_DENIED.', async () => {

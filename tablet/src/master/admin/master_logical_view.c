@@ -6,6 +6,7 @@
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "master_quota.h"
 #include "master_resource.h"
+#include "tablet/mark.h"
 
 enum { LOGICAL_VIEW_ID_MAX = 128 };
 
@@ -30,6 +31,8 @@ static CH_WAITS struct base_status check_query(struct tab_admin *admin, const lo
     struct sql_table table;
     request.query = view->query;
     struct sql_query *query = sql_open_prepare(&request);
+    if (!base_bytes_eq_str(ch_bytes_of(view->etag), TAB_RESTORED_ETAG))
+        sql_refuse_high_precisions(query);
     struct base_status status = tab_catalog_resolve(&catalog, query, &table);
     if (!base_failed(status))
         sql_compile(query, table);

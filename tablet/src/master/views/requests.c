@@ -84,15 +84,16 @@ static CH_WAITS struct base_status check_room(struct tab_admin *admin, struct ba
 }
 
 static CH_WAITS struct base_status define(struct tab_admin *admin, table_meta *view,
-                                          ProtobufCBinaryData query)
+                                          const shown_view *wanted)
 {
     struct tab_catalog catalog = { admin->master->metadata,
                                    tab_name_head(ch_bytes_of(view->name), TAB_INSTANCE_PARTS),
                                    admin->deadline, admin->arena };
     Strata__Tablet__V1__MaterializedMeta *meta = view->materialized = CH_MESSAGE(
         admin->arena, Strata__Tablet__V1__MaterializedMeta, strata__tablet__v1__materialized_meta);
-    meta->query = query;
-    BASE_TRY(tab_mview_define(&catalog, meta));
+    meta->query = wanted->query;
+    /* Only a restore or a copy from Strata names the rules for NULL. */
+    BASE_TRY(tab_mview_define(&catalog, meta, wanted->_strata_omits_nulls_case == HAS_RULE));
     for (size_t i = 0; i < meta->stored->n_families; i++)
         BASE_TRY(
             tab_add_family(view, ch_bytes_of(meta->stored->families[i]->name), NULL, admin->arena));
@@ -125,7 +126,7 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
         admin->arena, "%.*s" TAB_MVIEWS_PART "%.*s", BASE_FMT(parent), BASE_FMT(id)));
     table_meta view = tab_mview_table(name);
     view.deletion_protection = request->materialized_view->deletion_protection;
-    BASE_TRY(base_status_wrap(define(admin, &view, request->materialized_view->query),
+    BASE_TRY(base_status_wrap(define(admin, &view, request->materialized_view),
                               "Error in field 'query' "));
     BASE_TRY(choose_rules(admin->master->env, request->materialized_view, view.materialized));
     BASE_TRY(check_room(admin, name));
