@@ -88,6 +88,8 @@ async function fill() {
   // Each view reads one that is listed after it. The last is in an instance that was never created.
   for (const [parent, logical_view_id, from] of [[INSTANCE, 'c', 'totals'], [INSTANCE, 'b', 'c'], [INSTANCE, 'a', 'b'], [`${INSTANCE}2`, 'one', '(SELECT 1 AS n)']])
     await call('CreateLogicalView', { parent, logical_view_id, logical_view: { query: `SELECT * FROM ${from}` } });
+  // Release 1.5.0 accepted this precision. Now only a restore may ask for it.
+  await call('CreateLogicalView', { parent: `${INSTANCE}2`, logical_view_id: 'precise', logical_view: { query: 'SELECT HLL_COUNT.INIT(1, 20) AS h', etag: 'restored' } });
   for (const [i, resource] of [INSTANCE, TABLE, VIEW, `${LOGICAL}a`, TOTALS].entries()) await call('BigtableTableAdmin.SetIamPolicy', { resource, policy: policyOf(`roles/r${i}`) });
   await strata('table', 'locality', TABLE, 'hot', 'memory');
   for (const key of ['eu1', 'eu2', 'us1']) await write(key);

@@ -97,7 +97,14 @@ void blk_reader_close(struct blk_reader *reader) CH_WAITS;
 struct blk_space {
     const char *full;    /* why ordinary data is to be refused, for clients; NULL: there is room */
     uint64_t bytes_free; /* how much can still be appended, about */
+    /* With `full`: deleted files take the missing room. It returns by itself, so writers should
+     * wait for it, and nothing has to be deleted. */
+    bool room_returns;
+    /* A disk is filling up. Once this has been true for BLK_TRASH_KEEP_MIN_S, deleted files may be
+     * kept for only that long. So what a recovery needs in their place must be written sooner. */
+    bool frees_early;
 };
+enum { BLK_TRASH_KEEP_MIN_S = 10 };
 /* Nothing is refused here before the disks are completely full. A full disk is freed by deletes and
  * compactions, and these append as well. So a service that takes data in has to ask, and to refuse
  * what only adds. `full` is in `arena`. */

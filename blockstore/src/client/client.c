@@ -63,7 +63,9 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
     *space =
         (struct blk_space){ .full = got->full.len ? base_bytes_cstr(arena, ch_bytes_of(got->full))
                                                   : NULL,
-                            .bytes_free = got->bytes_free };
+                            .bytes_free = got->bytes_free,
+                            .room_returns = got->room_returns,
+                            .frees_early = got->frees_early };
     return BASE_STATUS_OK;
 }
 

@@ -39,6 +39,8 @@ struct blk__master {
         uint64_t commit;            /* of the log, at the last tick */
         ch_time until;
     } lag;
+    ch_time early_from;       /* GetSpace announces an early purge, allowed from then on; 0: none */
+    ch_time trash_counted_at; /* by blk__master_count_trash */
     struct ch_counter *commands, *copies, *moves, *surveys;
 };
 
@@ -93,7 +95,7 @@ struct base_status blk__serve_status(void *self, struct ch_call *call, const voi
 struct base_status blk__serve_space(void *self, struct ch_call *call, const void *request,
                                     void **reply) CH_WAITS BASE_MUST_CHECK;
 /* Why ordinary data is refused, for clients; NULL: there is room. */
-const char *blk__master_full(const struct blk__master *master, struct base_arena *arena);
+const char *blk__master_full(struct blk__master *master, struct base_arena *arena);
 /* Tells people of disks that are nearly full, full or failed. Does nothing when others lead. */
 void blk__master_tell_disks(struct blk__master *master);
 enum blk__machine_mode blk__master_mode(const struct blk__master *master,
@@ -108,6 +110,9 @@ void blk__master_changed(struct blk__master *master);
 void blk__master_failing_over(struct blk__master *master);
 /* master_trash.c */
 void blk__master_purge(struct blk__master *master) CH_WAITS;
+/* Renews each server's `trash` in its reports, unless that is recent. It looks at all the blocks of
+ * deleted files, so call it only while disks are short of room. */
+void blk__master_count_trash(struct blk__master *master);
 /* master_tick.c */
 ch_fiber_fn blk__tick_main;
 void blk__master_tick_soon(struct blk__master *master);

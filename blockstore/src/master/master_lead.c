@@ -25,6 +25,7 @@ void blk__master_lead(void *self, uint64_t term)
     master->leads->value = term > 0;
     master->at_risk_since = master->room_until = 0;
     master->lag.next_file = 0;
+    master->early_from = master->trash_counted_at = 0;
     blk__master_failing_over(master);
     blk__upkeep_end(&master->upkeep);
     if (term > 0) {

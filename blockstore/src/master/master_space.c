@@ -3,7 +3,9 @@
  * Each disk keeps a reserve (--space-reserve-bytes of its server). When fewer disks than a block
  * needs are above theirs, ordinary data is to be refused, so that what frees space still finds
  * room: deletes, compactions, logs. The one who accepts data asks here, and refuses it with this
- * text. There is no other switch: once disks are above their reserve again, data is taken. */
+ * text. There is no other switch: once disks are above their reserve again, data is taken.
+ *
+ * If deleted files take the missing room, nobody has to act, so writers are told to wait. */
 
 #include "chassis/trouble.h"
 #include "master_int.h"
@@ -25,21 +27,41 @@ static uint32_t percent_full(const struct blk__heard *heard)
     return total > heard->bytes_free ? (uint32_t)(100 - heard->bytes_free * 100 / total) : 0;
 }
 
+enum room { ROOM_NOW, ROOM_WITHOUT_TRASH };
+
 /* A new leader has not heard of all. It does not refuse writes for what it does not know. */
-static bool has_room(const struct blk__master *master, const struct blk__server *s)
+static bool has_room(const struct blk__master *master, const struct blk__server *s, enum room room)
 {
     const struct blk__heard *heard = heard_live(master, s);
-    return (heard && !blk__heard_is_full(heard)) ||
-           blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_UNHEARD;
+    if (!heard)
+        return blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_UNHEARD;
+    if (room == ROOM_WITHOUT_TRASH && ch_now(master->env) < heard->trash.until)
+        return heard->bytes_free + heard->trash.bytes >= heard->bytes_reserve;
+    return !blk__heard_is_full(heard);
 }
 
 /* A machine takes one replica of a block, so only one of its disks counts. */
-static bool is_first_with_room(const struct blk__master *master, const struct blk__server *server)
+static bool is_first_with_room(const struct blk__master *master, const struct blk__server *server,
+                               enum room room)
 {
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
-        if (strcmp(s->machine, server->machine) == 0 && has_room(master, s))
+        if (strcmp(s->machine, server->machine) == 0 && has_room(master, s, room))
             return s == server;
     return false;
+}
+
+static bool quorum_has_room(const struct blk__master *master, enum room room)
+{
+    uint32_t count = 0;
+    for (const struct blk__server *s = master->state.servers; s && count < master->state.quorum;
+         s = s->hh.next)
+        count += has_room(master, s, room) && is_first_with_room(master, s, room);
+    return count >= master->state.quorum;
+}
+
+static bool room_returns(const struct blk__master *master)
+{
+    return !con_log_is_full(master->log) && quorum_has_room(master, ROOM_WITHOUT_TRASH);
 }
 
 /* Appends to a list for people. A long one ends with "...". */
@@ -52,22 +74,27 @@ static const char *and_also(struct base_arena *arena, const char *list, const ch
                              len > LIST_BYTES ? "..." : item);
 }
 
-const char *blk__master_full(const struct blk__master *master, struct base_arena *arena)
+const char *blk__master_full(struct blk__master *master, struct base_arena *arena)
 {
     if (con_log_is_full(master->log))
         return "no space: the disks of the blockmasters' logs are full; delete other files there";
     const char *names = "";
-    uint32_t room = 0, percent = 100;
+    uint32_t percent = 100;
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next) {
         const struct blk__heard *heard = heard_live(master, s);
-        room += room < master->state.quorum && has_room(master, s) && is_first_with_room(master, s);
         if (!heard || !blk__heard_is_full(heard))
             continue;
         names = and_also(arena, names, s->machine);
         percent = percent_full(heard) < percent ? percent_full(heard) : percent;
     }
-    if (room >= master->state.quorum || !*names)
+    if (!*names || quorum_has_room(master, ROOM_NOW))
         return NULL;
+    blk__master_count_trash(master);
+    if (room_returns(master))
+        return base_arena_printf(arena,
+                                 "no space: deleted files still fill the disks of %s; that space "
+                                 "returns by itself, so try again, or write more slowly",
+                                 names);
     return base_arena_printf(
         arena, "no space: the disks of %s are %u %% full; delete data or add machines", names,
         percent);
@@ -93,6 +120,7 @@ struct base_status blk__serve_space(void *self, struct ch_call *call, const void
     BASE_TRY(blk__master_barrier(master, blk__master_deadline(master, call)));
     BLK_PB(GetSpaceReply) *out = BLK_NEW(arena, GetSpaceReply, get_space_reply);
     *reply = out;
+    out->frees_early = master->early_from != 0;
     /* Every machine asks, and an answer looks at every server. So a large cell reuses it. */
     if (ch_now(master->env) < master->room_until) {
         out->bytes_free = master->room_bytes;
@@ -102,6 +130,7 @@ struct base_status blk__serve_space(void *self, struct ch_call *call, const void
     if (full) {
         blk__master_tell_disks(master); /* people are told no later than clients */
         out->full = ch_data_str(full);
+        out->room_returns = room_returns(master);
     } else {
         master->room_until =
             ch_in(master->env, HASH_COUNT(master->state.servers) * CH_US * ROOM_US_A_SERVER);
@@ -150,7 +179,7 @@ void blk__master_tell_disks(struct blk__master *master)
     tell(master, URGENT, urgent);
     tell(master, FAILED, failed);
     const char *full = master->term ? blk__master_full(master, &arena) : NULL;
-    if (full)
+    if (full && !room_returns(master))
         ch_trouble_because(master->env, WRITING, BASE_REASON_NO_SPACE, "%s", full);
     else
         ch_trouble_over(master->env, WRITING);

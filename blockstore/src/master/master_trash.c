@@ -2,18 +2,29 @@
  *
  * A file is mostly deleted because a newer one has its data. A machine that lags may lack the newer
  * one, and a recovery from that machine then needs the old one. So the files that existed when a
- * lag began stay until it ends. That takes at most as much space as the data had then. */
+ * lag began stay until it ends. That takes at most as much space as the data had then.
+ *
+ * A recovery may need any other deleted file too, until a lag would have been noticed, and until
+ * the layer above has safely recorded the newer file. `trash_keep` allows for that, but fast writes
+ * fill a small disk within that time. So when a disk fills up, GetSpace asks the layer above to
+ * hurry, and the files then go after BLK_TRASH_KEEP_MIN_S (docs/internals/adr/0039). */
 #include <sys/param.h>
 
+#include "blockstore/blockstore.h"
 #include "chassis/clock.h"
+#include "chassis/sim.h"
 #include "chassis/version.h"
 #include "master_int.h"
 
 enum {
     PURGE_BLOCKS = 1000,
     PURGES_A_TICK = 100,
-    LAG_END_S = 3, /* a server that returns needs some heartbeats to tell what it lacks */
-    RESERVES_FREE = 2
+    LAG_END_S = 3,     /* a server that returns needs some heartbeats to tell what it lacks */
+    RESERVES_FREE = 2, /* A disk with fewer reserves free is about to be full. */
+    RESERVES_FREE_NOTICE = 4, /* The notice comes earlier, so that it has run out by then. */
+    COUNT_EVERY_MS = 200,
+    /* The space of a purged file shows as free only after some heartbeats. */
+    COUNT_VALID_S = 3
 };
 
 static bool a_member_lags(struct blk__master *master)
@@ -43,17 +54,24 @@ static bool a_replica_lags(const struct blk__master *master)
     return blk__upkeep_totals(&master->upkeep).bytes_at_risk > 0;
 }
 
-/* A disk is about to be full, or a drain waits for the unsealed blocks of deleted files. */
-static bool is_space_needed(const struct blk__master *master)
+static bool a_disk_has_less_than(const struct blk__master *master, uint64_t reserves)
 {
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next) {
         const struct blk__heard *heard = blk__reports_find(&master->reports, s->id);
         bool live = blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_LIVE;
-        if ((live && heard->bytes_free < RESERVES_FREE * heard->bytes_reserve) ||
-            (s->block_count > 0 && blk__master_mode(master, s) == BLK_MACHINE_LEAVING))
+        if (live && heard->bytes_free < reserves * heard->bytes_reserve)
             return true;
     }
     return false;
+}
+
+/* A disk is about to be full, or a drain waits for the unsealed blocks of deleted files. */
+static bool is_space_needed(const struct blk__master *master)
+{
+    for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
+        if (s->block_count > 0 && blk__master_mode(master, s) == BLK_MACHINE_LEAVING)
+            return true;
+    return a_disk_has_less_than(master, RESERVES_FREE);
 }
 
 /* Files below the returned id stay for a lag. */
@@ -82,11 +100,65 @@ static CH_WAITS void purge(struct blk__master *master, ch_time age, uint64_t fro
     }
 }
 
+/* Begins or ends the notice. Below level 8 there may be tabletservers that do not heed it. */
+static void give_notice(struct blk__master *master)
+{
+    if (ch_cell_level(master->env) < 8 || !a_disk_has_less_than(master, RESERVES_FREE_NOTICE))
+        master->early_from = 0;
+    else if (!master->early_from)
+        master->early_from = ch_in(master->env, BLK_TRASH_KEEP_MIN_S * CH_S);
+}
+
 void blk__master_purge(struct blk__master *master)
 {
     const struct blk__master_options *options = &master->options;
     uint64_t held = held_below(master);
+    bool is_short = a_disk_has_less_than(master, RESERVES_FREE);
+    give_notice(master);
+    if (is_short) /* What this tick purges must still count until the disks have freed it. */
+        blk__master_count_trash(master);
+    /* The files from before a lag never go early. Writers wait for them instead. */
+    if (is_short && master->early_from && ch_now(master->env) >= master->early_from) {
+        ch_sim_probe(master->env, "blockstore trash freed early");
+        purge(master, BLK_TRASH_KEEP_MIN_S * CH_S, master->lag.next_file);
+    }
     purge(master, options->trash_keep, held);
     if (held)
         purge(master, MAX(options->trash_keep, options->trash_keep_lagging), 0);
+}
+
+/* ---- how much of each disk is trash ---- */
+
+/* An unsealed block has no length yet, so it counts as empty. */
+static void count_replicas(struct blk__master *master, const struct blk__block *block)
+{
+    for (size_t i = 0; i < block->replica_count; i++) {
+        struct blk__heard *heard = blk__reports_find(&master->reports, block->replicas[i].server);
+        if (heard)
+            heard->trash.counted += block->length;
+    }
+}
+
+void blk__master_count_trash(struct blk__master *master)
+{
+    ch_time now = ch_now(master->env);
+    struct blk__file *file = NULL;
+    if (now < master->trash_counted_at + COUNT_EVERY_MS * CH_MS)
+        return;
+    master->trash_counted_at = now;
+    while ((file = blk__state_trash_next(&master->state, file))) {
+        for (size_t i = 0; i < file->block_count; i++) {
+            const struct blk__stripe *stripe = file->blocks[i]->stripe;
+            count_replicas(master, file->blocks[i]);
+            for (size_t part = 0; stripe && part < stripe->count; part++)
+                count_replicas(master, &stripe->parts[part]);
+        }
+    }
+    for (struct blk__heard *heard = master->reports.servers; heard; heard = heard->hh.next) {
+        if (heard->trash.counted >= heard->trash.bytes || now >= heard->trash.until) {
+            heard->trash.bytes = heard->trash.counted;
+            heard->trash.until = now + COUNT_VALID_S * CH_S;
+        }
+        heard->trash.counted = 0;
+    }
 }

@@ -26,6 +26,11 @@ struct blk__heard {
     ch_time at;     /* last heartbeat */
     uint64_t beats; /* complete heartbeats */
     uint64_t bytes_free, bytes_total, bytes_reserve;
+    struct {              /* the deleted files on its disk (master_trash.c) */
+        uint64_t counted; /* Their bytes, while they are being added up. */
+        uint64_t bytes;   /* The greatest recent sum. */
+        ch_time until;    /* That sum counts until then. */
+    } trash;
     uint32_t streams;
     bool disk_failed;
     bool full; /* a full report has come: replicas that were not reported do not exist */

@@ -122,6 +122,11 @@ void blk__state_untrash(struct blk__state *state, struct blk__file *file)
     state->unnamed_files--;
 }
 
+struct blk__file *blk__state_trash_next(struct blk__state *state, struct blk__file *file)
+{
+    return file ? RB_NEXT(blk__trash, 0, file) : RB_MIN(blk__trash, &state->trash);
+}
+
 bool blk__state_trash_due(struct blk__state *state, size_t blocks, uint64_t from_file,
                           int64_t *before_us)
 {

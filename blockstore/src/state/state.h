@@ -167,6 +167,9 @@ static inline size_t blk__replicas_wanted(const struct blk__block *block)
  * until such files have about `blocks` blocks, so that one purge does not hold the master up. */
 bool blk__state_trash_due(struct blk__state *state, size_t blocks, uint64_t from_file,
                           int64_t *before_us);
+/* The deleted file after `file`, by the time of deletion. NULL stands before the first, and after
+ * the last. */
+struct blk__file *blk__state_trash_next(struct blk__state *state, struct blk__file *file);
 
 /* INVALID_ARGUMENT names what is wrong with a path. */
 struct base_status blk__path_check(struct base_bytes path) BASE_MUST_CHECK;

@@ -298,13 +298,20 @@ static void flush_aged(struct tab_server *server)
 }
 
 /* While a tablet's new record is only in the log, damage of the log takes the tablet back to its
- * old files. So METADATA, and then the root, are flushed before the blockstore frees those. */
-static void flush_metadata(struct tab_server *server)
+ * old files. So METADATA, and then the root, are flushed before the blockstore frees those. When a
+ * disk fills up, the blockstore does that sooner, and says so only to those who ask. */
+static void flush_metadata(struct tab_server *server, uint64_t second)
 {
+    struct tab_space *space = &server->store.space;
     for (size_t i = 0; i < server->tablet_count; i++) {
         struct tab_tablet *tablet = server->tablets[i];
-        if (level_of(tablet) != TAB_LEVEL_USERS && tab_tablet_may_flush(tablet))
+        if (level_of(tablet) == TAB_LEVEL_USERS || !tab_tablet_may_flush(tablet))
+            continue;
+        tab_space_look(space);
+        if (space->frees_early || second % METADATA_FLUSH_S == 0) {
             tablet->want_flush = true;
+            ch_cond_broadcast(&server->store.work);
+        }
     }
 }
 
@@ -465,8 +472,7 @@ static void keeper(void *arg)
             flush_settled(server);
         for (size_t i = 0; second % TAB_HISTORY_FLUSH_S == 0 && i < server->tablet_count; i++)
             server->tablets[i]->want_flush |= tab_tablet_history_needs_flush(server->tablets[i]);
-        if (second % METADATA_FLUSH_S == 0)
-            flush_metadata(server);
+        flush_metadata(server, second);
         bool full = server->store.space.full;
         if (second % FULL_FLUSH_S == 0 && full)
             flush_deletes(server);

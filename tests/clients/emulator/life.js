@@ -107,6 +107,16 @@ async function temporary() {
   });
   process.env.BIGTABLE_EMULATOR_HOST = run.bigtable;
   await require('../bigtable/views')(async (...args) => (await command(...args)).stdout);
+  await check('a cell that has expired can be read after its write, and goes later', async () => {
+    const table = tableAt(run.bigtable, 'expiring'), count = async () => (await table.getRows())[0].length;
+    await table.create({ families: [{ name: 'f', rule: { age: { nanos: 1e6 } } }] });
+    // A busy host may take longer between the two calls than the cell is spared.
+    await until('it is read back', async () => {
+      await table.insert({ key: 'a', data: { f: { old: { value: 'text', timestamp: new Date(1000) } } } });
+      return count();
+    });
+    await until('it has gone', async () => await count() === 0);
+  });
   await check('writes that are larger than its journal succeed', async () => {
     const datastore = datastoreAt(run.datastore), blob = randomBytes(1_000_000);
     const keys = Array.from({ length: 10 }, (_, i) => datastore.key(['Large', i + 1]));

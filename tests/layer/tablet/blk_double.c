@@ -311,7 +311,8 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
                              struct blk_space *space)
 {
     struct base_status status = trip(client, "space", "");
-    *space = (struct blk_space){ store.faults.full, 1 << 30 };
+    *space =
+        (struct blk_space){ store.faults.full, 1 << 30, .room_returns = store.faults.room_returns };
     return status;
 }
 

@@ -4,7 +4,7 @@ if(TARGET blockstore_core)
   add_library(blk_worlds STATIC ${here}/blk_cluster.c ${here}/file_bed.c)
   target_include_directories(blk_worlds PUBLIC ${CMAKE_SOURCE_DIR}/blockstore/src PRIVATE ${CMAKE_SOURCE_DIR}/tests/support)
   target_link_libraries(blk_worlds PUBLIC blockstore_core blockstore_client chassis)
-  foreach(name basic narrow recover racks disks background silent)
+  foreach(name basic narrow recover racks disks background silent trash)
     strata_test(sim_blockstore_${name} SOURCES ${here}/test_blockstore_${name}.c DEPS blk_worlds LABEL sim)
   endforeach()
   strata_test(sim_blockstore_limits SOURCES ${here}/test_blockstore_limits.c DEPS blk_worlds LABEL sim

@@ -258,7 +258,8 @@ static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
     if (world.fault->has_one_log) { /* the load fills a chunk within this time */
         cell_rest(5 * CH_S, 5 * CH_S);
         world.loss.possible_until_us = ch_wall_us(cell_env());
-        cell_rest(10 * CH_S, 90 * CH_S); /* the trash of that time may be gone */
+        /* the trash of that time may be gone */
+        cell_rest(10 * CH_S, world.frees_early ? 12 * CH_S : 90 * CH_S);
     }
     do {
         if (world.fault->has_one_log)

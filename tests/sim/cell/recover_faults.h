@@ -18,6 +18,7 @@ extern struct world {
     size_t fault_count;
     struct writes_loss loss;
     size_t audit_records;
+    bool frees_early; /* The disks are so short of room that the trash is freed early. */
 } world;
 
 /* Of a survivor of several machines, and of the only machine. */

@@ -419,3 +419,63 @@ Test(sim_cell, full_disks_are_freed_by_a_stricter_gc_rule, .timeout = 600)
 {
     simulate(run_rule);
 }
+
+/* ---- deleted files alone fill the disks ---- */
+
+enum { OVERWRITTEN = 4, OVERWRITES = 240 };
+
+/* Each byte is written to a log, to a file and by merges, so the trash of a minute is several times
+ * the room. No write may fail. Datastore keeps its old versions, so it gets only as many as fit. */
+static void run_overwrites(void *of_entities)
+{
+    CH_FIBER_ENTRY();
+    struct ds_api api;
+    cell_up();
+    ds_open(&api, cell_env(), 0);
+    must_call(&api, TABLE_ADMIN(CREATE_TABLE),
+              "{\"parent\":\"projects/p/instances/i\",\"tableId\":\"rows\",\"table\":"
+              "{\"columnFamilies\":{\"f\":{\"gcRule\":{\"maxNumVersions\":1}}}}}");
+    limit_disks();
+    for (int i = 0; i < (*(bool *)of_entities ? OVERWRITES / 4 : OVERWRITES); i++) {
+        struct base_arena arena = { 0 };
+        if (*(bool *)of_entities)
+            MUST(write_one(&api, i % OVERWRITTEN, false) == DS_DONE, "write %d: %s", i, api.said);
+        else
+            must_call(&api, MUTATE_ROW,
+                      base_arena_printf(&arena,
+                                        "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"%04d\","
+                                        "\"mutations\":[{\"setCell\":{\"familyName\":\"f\","
+                                        "\"timestampMicros\":-1,\"value\":\"%s\"}}]}",
+                                        i % OVERWRITTEN, letters(&arena)));
+        base_arena_free(&arena);
+        cell_rest(200 * CH_MS, 300 * CH_MS);
+    }
+    MUST(ch_sim_probe_count(cell.sim, "blockstore trash freed early") > 0, "the disks had room");
+    ds_close(&api);
+    cell_down();
+}
+
+static void overwrite(bool of_entities)
+{
+    static const char *const limits[] = { "--space-reserve-bytes=16MiB",
+                                          "--space-reserve-percent=50",
+                                          "--trash-keep=60s",
+                                          "--memtable-bytes=256KiB",
+                                          "--memory-bytes-max=256MiB",
+                                          "--log-segment-bytes=256KiB",
+                                          "--tablet-split-bytes=256MiB",
+                                          NULL };
+    cell_begin(ch_sim_seed(1), &(struct cell_options){ .limits = limits });
+    ch_sim_do(cell.sim, run_overwrites, &of_entities, RUN_S * CH_S);
+    cell_end();
+}
+
+Test(sim_cell, full_disks_of_deleted_files_refuse_no_row, .timeout = 600)
+{
+    overwrite(false);
+}
+
+Test(sim_cell, full_disks_of_deleted_files_refuse_no_entity, .timeout = 600)
+{
+    overwrite(true);
+}

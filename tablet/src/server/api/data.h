@@ -38,7 +38,7 @@ struct base_status tab_read_schema(struct tab_server *server, const struct ch_ca
 struct base_status tab_read_open(struct tab_server *server, struct ch_call_options *options,
                                  struct ch_client_stream **stream) CH_WAITS BASE_MUST_CHECK;
 /* RESOURCE_EXHAUSTED: the request adds data, and the disks are nearly full. Or its project is over
- * a quota. */
+ * a quota. It waits while only deleted files fill the disks. */
 struct base_status tab_may_add(struct tab_server *server, const struct ch_call *call,
                                ProtobufCBinaryData profile, size_t rows,
                                bool adds) CH_WAITS BASE_MUST_CHECK;

@@ -25,7 +25,7 @@ struct base_status tab_may_add(struct tab_server *server, const struct ch_call *
     if (!adds || tab_call_is_hop(call) ||
         (!ch_call_is_front(call) && base_bytes_eq_str(ch_bytes_of(profile), TAB_PROFILE_RESERVE)))
         return BASE_STATUS_OK;
-    return tab_space_check(&server->store.space);
+    return tab_space_await(&server->store.space, tab_call_deadline(server, call));
 }
 
 bool tab_heat_covers(const struct tab_schema *schema)

@@ -1,11 +1,14 @@
 /* space.c: see space.h. */
 #include "space.h"
 
+#include "chassis/sim.h"
+#include "chassis/trace.h"
 #include "engine/mutation.h"
 
 #include <stdlib.h>
 
 enum { FRESH_MS = 1000, STALE_MS = 3000, ANSWER_MS = 1000, FLUSH_BYTES_MIN = 1 << 20 };
+enum { REFUSE_MS = 50 }; /* A client whose deadline has passed would not see the refusal. */
 #define TIGHT_BYTES ((uint64_t)4 << 30)
 
 void tab_space_init(struct tab_space *space, struct ch_env *env, struct blk_client *blk,
@@ -29,6 +32,8 @@ static void ask(void *arg)
     free(space->full);
     space->full = answer.full ? base_strdup(answer.full) : NULL;
     space->bytes_free = answer.bytes_free;
+    space->room_returns = answer.room_returns;
+    space->frees_early = answer.frees_early;
     space->asked = ch_now(space->env);
     space->asking = false;
     ch_cond_broadcast(&space->told);
@@ -64,6 +69,22 @@ struct base_status tab_space_check(struct tab_space *space)
                ? base_status_because(base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", space->full),
                                      BASE_REASON_NO_SPACE)
                : BASE_STATUS_OK;
+}
+
+struct base_status tab_space_await(struct tab_space *space, ch_time deadline)
+{
+    for (;;) {
+        struct base_status status = tab_space_check(space);
+        if (!base_failed(status) || !space->room_returns)
+            return status;
+        /* A cancelled check has not waited for its answer, so the next one may be overdue. */
+        ch_time next_answer = space->asked + FRESH_MS * CH_MS;
+        if (ch_cancelled() || next_answer >= deadline - REFUSE_MS * CH_MS)
+            return base_status_retry_in(status, FRESH_MS);
+        base_status_free(&status);
+        ch_sim_probe(space->env, "tablet write waited for the trash");
+        CH_TRACE_WAIT("room on the disks", ch_sleep_until(space->env, next_answer));
+    }
 }
 
 bool tab_space_is_short(const struct tab_space *space, uint64_t bytes)

@@ -3,7 +3,9 @@
  *
  * The blockstore knows how full the disks are (blk_space). It is asked when somebody writes, at
  * most once a second. No refusal rests on an older answer, so data is taken as soon as there is
- * room. A write also waits for the new answer when room is tight, or when it ends a pause. */
+ * room. A write also waits for the new answer when room is tight, or when it ends a pause.
+ *
+ * If only deleted files fill the disks, a write waits until the blockstore has freed them. */
 #ifndef TAB_SPACE_H
 #define TAB_SPACE_H
 
@@ -15,10 +17,11 @@ struct tab_space {
     struct blk_client *blk;
     struct ch_gate *gate;
     bool asking;
-    ch_time asked;       /* when the last answer came, or none */
-    struct ch_cond told; /* it came */
-    char *full;          /* the refusal's text; NULL: there is room, or nobody knows */
-    uint64_t bytes_free; /* UINT64_MAX: nobody knows */
+    ch_time asked;                  /* when the last answer came, or none */
+    struct ch_cond told;            /* it came */
+    char *full;                     /* the refusal's text; NULL: there is room, or nobody knows */
+    uint64_t bytes_free;            /* UINT64_MAX: nobody knows */
+    bool room_returns, frees_early; /* as in struct blk_space */
 };
 
 /* `gate`: of the fibers that ask. */
@@ -29,6 +32,10 @@ void tab_space_free(struct tab_space *space);
 void tab_space_look(struct tab_space *space);
 /* RESOURCE_EXHAUSTED "no space: …": ordinary data is refused now. */
 struct base_status tab_space_check(struct tab_space *space) CH_WAITS BASE_MUST_CHECK;
+/* The same, but it waits for room that returns by itself. If `deadline` comes first, the refusal
+ * has a retry delay. */
+struct base_status tab_space_await(struct tab_space *space,
+                                   ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Memtables of so many bytes should be flushed while the disks can still take them. Their part of
  * the commit log is deleted then. */
 bool tab_space_is_short(const struct tab_space *space, uint64_t bytes);

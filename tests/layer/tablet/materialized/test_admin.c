@@ -1,4 +1,5 @@
 /* What a client sees of materialized views: their definitions, and the form of their rows. */
+#include "tablet/mark.h"
 #include "views.h"
 
 #define INDEX "SELECT f['x'] AS x, _key FROM t ORDER BY x, _key"
@@ -231,4 +232,49 @@ static CH_WAITS void managing(void)
 Test(materialized, views_are_listed_protected_and_deleted_without_remains)
 {
     run_with_views(managing, 1, NULL);
+}
+
+#define SKETCHES(precision) \
+    "SELECT _key, HLL_COUNT.INIT(_key, " precision ") AS h FROM t GROUP BY 1"
+#define LOGICAL(id, etag, precision)                                                      \
+    "{'parent':'" CELL_INSTANCE "','logicalViewId':'" id "','logicalView':{'etag':'" etag \
+    "','query':'" SKETCHES(precision) "'}}"
+
+/* Release 1.5.0 stored what a restore stores here. */
+static CH_WAITS void precisions(void)
+{
+    const char *refusal = "*precision of HLL_COUNT.INIT must be a * from 10 to 15*";
+
+    mutate("a", set_cell("f:x", 0, "p"));
+    expect("CreateMaterializedView", view_request("v", SKETCHES("16")), BASE_INVALID_ARGUMENT,
+           refusal);
+    expect("CreateMaterializedView", view_request("v", SKETCHES("10 + 10")), BASE_INVALID_ARGUMENT,
+           refusal);
+    expect("CreateLogicalView", LOGICAL("l", "", "16"), BASE_INVALID_ARGUMENT, refusal);
+    create_view("highest", SKETCHES("15"));
+    CALL("CreateLogicalView", LOGICAL("lowest", "", "10"));
+
+    CALL("CreateLogicalView", LOGICAL("l", TAB_RESTORED_ETAG, "10 + 10"));
+    CALL("CreateMaterializedView",
+         "{'parent':'" CELL_INSTANCE "','materializedViewId':'v','materializedView':"
+         "{'strataOmitsNulls':false,'query':'" SKETCHES("24") "'}}");
+    mutate("b", set_cell("f:x", 0, "p"));
+    const char *wanted = result_of(SKETCHES("15"));
+
+    shows("v", wanted);
+    cr_assert_str_eq(result_of("SELECT * FROM l"), wanted);
+    cr_assert_str_neq(result_of("SELECT * FROM lowest"), wanted);
+    expect("ExecuteQuery", query_request("SELECT HLL_COUNT.INIT(h, 16) FROM l"), BASE_OUT_OF_RANGE,
+           refusal);
+    CALL("UpdateLogicalView",
+         "{'logicalView':{'name':'" CELL_INSTANCE "/logicalViews/l','deletionProtection':true}}");
+    expect("UpdateLogicalView",
+           "{'logicalView':{'name':'" CELL_INSTANCE
+           "/logicalViews/l','query':'" SKETCHES("17") "'}}",
+           BASE_INVALID_ARGUMENT, refusal);
+}
+
+Test(materialized, only_a_restored_view_may_ask_for_too_much_precision)
+{
+    run_with_views(precisions, 1, NULL);
 }

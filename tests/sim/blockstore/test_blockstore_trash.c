@@ -1,0 +1,176 @@
+/* When disks fill up, deleted files are freed early, but only after a notice, and never those that
+ * a recovery from a lagging machine needs. Writers hear whether the missing room returns. */
+#include "chassis/version.h"
+#include "file_bed.h"
+#include "ok.h"
+
+enum { RESERVE = 1 << 20, FILE_BYTES = 400000, KEEP_S = 60 };
+
+const char *ch_stamp(void)
+{
+    return CH_STAMP_MARK "8 test";
+}
+
+static struct blk_space space;
+
+static ch_time soon(void)
+{
+    return ch_in(ch_fiber_env(), 10 * CH_S);
+}
+
+static void restart_with(struct blk_cluster_node *node, const char *key, const char *value)
+{
+    ch_sim_crash(node->node);
+    blk_cluster_node_set(node, key, value);
+    blk_cluster_node_start(node);
+}
+
+static void begin(size_t masters, const char *level)
+{
+    bed_begin(ch_sim_seed(1), masters, 3);
+    bed_pass(4 * CH_S);
+    blk_cluster_level_set(&bed.cluster, level);
+    for (size_t i = 0; i < masters; i++)
+        restart_with(&bed.cluster.masters[i], "trash-keep", "60s");
+    for (size_t i = 0; i < bed.cluster.server_count; i++)
+        restart_with(&bed.cluster.servers[i], "space-reserve-bytes", "1MiB");
+    bed_connect();
+}
+
+/* Other files take all but so many bytes of each disk. */
+static void leave_free(uint64_t bytes)
+{
+    for (size_t i = 0; i < bed.cluster.server_count; i++) {
+        struct ch_sim_node *node = bed.cluster.servers[i].node;
+
+        ch_sim_disk_limit(node, ch_sim_disk_used(node) + bytes);
+    }
+}
+
+static void delete_main(void *file)
+{
+    CH_FIBER_ENTRY();
+    OK(blk_delete(bed.client, ((struct bed_file *)file)->path, soon()));
+}
+
+static void space_main(void *unused)
+{
+    CH_FIBER_ENTRY();
+    OK(blk_space(bed.client, soon(), &bed.arena, &space));
+}
+
+/* Returns after how many seconds the trash has no more than so many files. */
+static int seconds_until_trash_has(uint64_t files)
+{
+    int seconds = 0;
+
+    for (; bed_status()->trash_files > files; seconds++) {
+        cr_assert_lt(seconds, 2 * KEEP_S);
+        bed_pass(CH_S);
+    }
+    return seconds;
+}
+
+#define ASSERT_ABOUT(seconds, wanted) \
+    cr_assert((seconds) >= (wanted) && (seconds) <= (wanted) + 2, "after %d s", seconds)
+
+Test(trash, goes_early_only_from_disks_that_are_about_to_be_full)
+{
+    static const struct {
+        const char *level;
+        uint64_t bytes_free;
+        bool has_notice;
+        int kept_s;
+    } cases[] = {
+        { .level = "8", .bytes_free = 5 * RESERVE, .has_notice = false, .kept_s = KEEP_S },
+        { .level = "8", .bytes_free = 3 * RESERVE, .has_notice = true, .kept_s = KEEP_S },
+        { .level = "8", .bytes_free = RESERVE * 3 / 2, .has_notice = true, .kept_s = 10 },
+        { .level = "7", .bytes_free = RESERVE * 3 / 2, .has_notice = false, .kept_s = KEEP_S },
+    };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        begin(1, cases[i].level);
+        struct bed_file *file = bed_write(FILE_BYTES);
+
+        leave_free(cases[i].bytes_free);
+        bed_pass(20 * CH_S);
+        bed_do(space_main, nullptr);
+        cr_assert(space.frees_early == cases[i].has_notice && !space.full, "case %zu", i);
+        bed_do(delete_main, file);
+        int kept_s = seconds_until_trash_has(0);
+
+        ASSERT_ABOUT(kept_s, cases[i].kept_s);
+        /* A tabletserver takes this code for a file that a merge has replaced, and reads again. */
+        bed_pass(2 * CH_S);
+        cr_assert_eq(bed_read(file, 0, 1000), CH_NEVER);
+        cr_assert_eq(bed.read_code, BASE_NOT_FOUND);
+        bed_end();
+    }
+}
+
+/* The layer above did not hurry when it deleted this file, so the file's age is not enough. */
+Test(trash, goes_early_only_after_the_notice_of_the_present_leader)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        begin(1, "8");
+        bed_do(delete_main, bed_write(FILE_BYTES));
+        bed_pass(15 * CH_S);
+        leave_free(RESERVE * 3 / 2);
+        if (restarts) {
+            bed_pass(8 * CH_S);
+            restart_with(&bed.cluster.masters[0], "trash-keep", "60s");
+        }
+        int kept_s = seconds_until_trash_has(0);
+
+        ASSERT_ABOUT(kept_s, BLK_TRASH_KEEP_MIN_S);
+        bed_end();
+    }
+}
+
+/* The old file is deleted at the moment when the lag begins, so before the lag can be noticed. */
+Test(trash, keeps_the_files_from_before_a_lag)
+{
+    for (int master_lags = 0; master_lags < 2; master_lags++) {
+        begin(3, "8");
+        struct bed_file *old = bed_write(1000);
+
+        leave_free(RESERVE * 3 / 2);
+        bed_pass(20 * CH_S);
+        ch_sim_crash((master_lags ? &bed.cluster.masters[0] : &bed.cluster.servers[0])->node);
+        bed_do(delete_main, old);
+        ch_time deleted = ch_sim_now(bed.sim);
+
+        bed_pass(5 * CH_S);
+        bed_do(delete_main, bed_write(1000));
+        cr_assert_lt(seconds_until_trash_has(1), 20, "the newer file goes early");
+        seconds_until_trash_has(0);
+        cr_assert_geq(ch_sim_now(bed.sim) - deleted, (KEEP_S - 1) * CH_S);
+        bed_end();
+    }
+}
+
+/* From the deletion until the room is back, no answer tells anybody to delete data. */
+Test(trash, room_returns_if_deleted_files_take_enough_of_it)
+{
+    begin(1, "8");
+    struct bed_file *small = bed_write(1000), *large = bed_write(FILE_BYTES);
+
+    bed_pass(5 * CH_S);
+    leave_free(RESERVE - FILE_BYTES / 2);
+    bed_do(delete_main, small);
+    bed_pass(CH_S);
+    bed_do(space_main, nullptr);
+    cr_assert(space.full && strstr(space.full, "delete data") && !space.room_returns);
+
+    bed_do(delete_main, large);
+    bed_pass(300 * CH_MS);
+    int answers = 0;
+
+    for (bed_do(space_main, nullptr); space.full; bed_do(space_main, nullptr)) {
+        cr_assert(space.room_returns && strstr(space.full, "deleted files"), "%s", space.full);
+        cr_assert_lt(++answers, 300);
+        bed_pass(50 * CH_MS);
+    }
+    cr_assert_gt(answers, 100);
+    bed_end();
+}
