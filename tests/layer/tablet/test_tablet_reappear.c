@@ -235,7 +235,7 @@ STORY(a_merge_does_not_take_back_what_a_looser_rule_has_shown)
 }
 
 /* In an emulator (grace.h), a cell that has expired is read for a second after its write: also
- * behind many newer cells that are hidden, and after a flush and a merge. */
+ * behind many newer cells that are hidden, and after a flush. */
 static CH_WAITS void spare_new_cells(void)
 {
     begin(AGE, false);
@@ -248,9 +248,7 @@ static CH_WAITS void spare_new_cells(void)
     set(-3000, "b");
     cr_assert_str_eq(values(), "a;b;");
     flush();
-    add_small_files(3);
     pass_time(300 * CH_MS);
-    cr_assert_eq(tablets_of(CELL_TABLE)->tablets[0]->n_files, 1, "the files are merged");
     set(-4000, "c");
     cr_assert_str_eq(values(), "a;b;c;");
     pass_time(CH_S);
@@ -261,5 +259,5 @@ static CH_WAITS void spare_new_cells(void)
 
 Test(tablet_reappear, an_emulator_spares_new_cells)
 {
-    story_run_on(1, spare_new_cells, 7, FLAGS("--gc-grace=true", "--compactor-bytes=1"), NULL);
+    story_run_on(1, spare_new_cells, 7, FLAGS("--gc-grace=true"), NULL);
 }

@@ -4,7 +4,7 @@
 #include "file_bed.h"
 #include "ok.h"
 
-enum { RESERVE = 1 << 20, FILE_BYTES = 400000, KEEP_S = 60 };
+enum { RESERVE = 4 << 20, FILE_BYTES = 400000, KEEP_S = 60 };
 
 const char *ch_stamp(void)
 {
@@ -33,7 +33,7 @@ static void begin(size_t masters, const char *level)
     for (size_t i = 0; i < masters; i++)
         restart_with(&bed.cluster.masters[i], "trash-keep", "60s");
     for (size_t i = 0; i < bed.cluster.server_count; i++)
-        restart_with(&bed.cluster.servers[i], "space-reserve-bytes", "1MiB");
+        restart_with(&bed.cluster.servers[i], "space-reserve-bytes", "4MiB");
     bed_connect();
 }
 

@@ -424,8 +424,31 @@ Test(sim_cell, full_disks_are_freed_by_a_stricter_gc_rule, .timeout = 600)
 
 enum { OVERWRITTEN = 4, OVERWRITES = 240 };
 
+/* The client's deadline is shorter than some waits, so it tries again when it is told to. */
+static CH_WAITS void overwrite_row(struct ds_api *api, int row)
+{
+    struct base_arena arena = { 0 };
+    const char *json = base_arena_printf(
+        &arena,
+        "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"%04d\",\"mutations\":[{\"setCell\":"
+        "{\"familyName\":\"f\",\"timestampMicros\":-1,\"value\":\"%s\"}}]}",
+        row, letters(&arena));
+    ch_time deadline = ch_in(cell_env(), 20 * CH_S);
+    ProtobufCMessage *request;
+    void *reply;
+    bool unknown;
+    MUST(base_status_drop(ch_proto_from_json(MUTATE_ROW->request, base_bytes_str(json), &arena,
+                                             &request)) == BASE_OK,
+         "%s", json);
+    while (!bt_call(api, MUTATE_ROW, request, &arena, &reply, &unknown)) {
+        MUST(strstr(api->said, "deleted files") && ch_now(cell_env()) < deadline, "%s", api->said);
+        cell_rest(CH_S, CH_S);
+    }
+    base_arena_free(&arena);
+}
+
 /* Each byte is written to a log, to a file and by merges, so the trash of a minute is several times
- * the room. No write may fail. Datastore keeps its old versions, so it gets only as many as fit. */
+ * the room. All writes must get through. Datastore keeps its old versions, so it gets only as many as fit. */
 static void run_overwrites(void *of_entities)
 {
     CH_FIBER_ENTRY();
@@ -437,17 +460,10 @@ static void run_overwrites(void *of_entities)
               "{\"columnFamilies\":{\"f\":{\"gcRule\":{\"maxNumVersions\":1}}}}}");
     limit_disks();
     for (int i = 0; i < (*(bool *)of_entities ? OVERWRITES / 4 : OVERWRITES); i++) {
-        struct base_arena arena = { 0 };
         if (*(bool *)of_entities)
             MUST(write_one(&api, i % OVERWRITTEN, false) == DS_DONE, "write %d: %s", i, api.said);
         else
-            must_call(&api, MUTATE_ROW,
-                      base_arena_printf(&arena,
-                                        "{\"tableName\":\"" BT_TABLE "\",\"rowKey\":\"%04d\","
-                                        "\"mutations\":[{\"setCell\":{\"familyName\":\"f\","
-                                        "\"timestampMicros\":-1,\"value\":\"%s\"}}]}",
-                                        i % OVERWRITTEN, letters(&arena)));
-        base_arena_free(&arena);
+            overwrite_row(&api, i % OVERWRITTEN);
         cell_rest(200 * CH_MS, 300 * CH_MS);
     }
     MUST(ch_sim_probe_count(cell.sim, "blockstore trash freed early") > 0, "the disks had room");

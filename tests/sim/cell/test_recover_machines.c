@@ -263,9 +263,9 @@ static void run(void *arg)
 
     cell_up();
     ds_open(&api, cell_env(), 0);
+    live(&api);
     if (world.frees_early)
         leave_little_room();
-    live(&api);
     world.survivor = cell_below(world.machines);
     backup_start();
     cell_rest(0, cell_below(4) ? 0 : 2 * CH_S);

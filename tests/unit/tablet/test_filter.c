@@ -7,6 +7,7 @@
 #include "chassis/proto.h"
 #include "engine/filter.h"
 #include "engine/regex_literal.h"
+#include "metadata/metadata_key.h"
 #include "sstable/sstable_bridge.h"
 #include "test.h"
 
