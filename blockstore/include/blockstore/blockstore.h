@@ -97,9 +97,9 @@ void blk_reader_close(struct blk_reader *reader) CH_WAITS;
 struct blk_space {
     const char *full;    /* why ordinary data is to be refused, for clients; NULL: there is room */
     uint64_t bytes_free; /* how much can still be appended, about */
-    /* With `full`: deleted files take the missing room. It returns by itself, so writers should
-     * wait for it, and nothing has to be deleted. */
-    bool room_returns;
+    /* Why ordinary data should wait, for clients; NULL: it need not. Deleted files take the room,
+     * so it returns by itself. Nothing has to be refused or deleted then, even if `full` is set. */
+    const char *wait;
     /* A disk is filling up. Once this has been true for BLK_TRASH_KEEP_MIN_S, deleted files may be
      * kept for only that long. So what a recovery needs in their place must be written sooner. */
     bool frees_early;
@@ -107,7 +107,7 @@ struct blk_space {
 enum { BLK_TRASH_KEEP_MIN_S = 10 };
 /* Nothing is refused here before the disks are completely full. A full disk is freed by deletes and
  * compactions, and these append as well. So a service that takes data in has to ask, and to refuse
- * what only adds. `full` is in `arena`. */
+ * what only adds. The texts are in `arena`. */
 struct base_status blk_space(struct blk_client *client, ch_time deadline, struct base_arena *arena,
                              struct blk_space *space) CH_WAITS BASE_MUST_CHECK;
 

@@ -60,12 +60,12 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
     strata__blockstore__v1__get_space_request__init(&request);
     BASE_TRY(blk__call_master(client, BLK_MASTER(GET_SPACE), &request, deadline, arena, &reply));
     const BLK_PB(GetSpaceReply) *got = reply;
-    *space =
-        (struct blk_space){ .full = got->full.len ? base_bytes_cstr(arena, ch_bytes_of(got->full))
-                                                  : NULL,
-                            .bytes_free = got->bytes_free,
-                            .room_returns = got->room_returns,
-                            .frees_early = got->frees_early };
+    *space = (struct blk_space){
+        .full = got->full.len ? base_bytes_cstr(arena, ch_bytes_of(got->full)) : NULL,
+        .bytes_free = got->bytes_free,
+        .wait = got->wait.len ? base_bytes_cstr(arena, ch_bytes_of(got->wait)) : NULL,
+        .frees_early = got->frees_early
+    };
     return BASE_STATUS_OK;
 }
 

@@ -13,6 +13,8 @@
 enum { WARN_PERCENT = 80, URGENT_PERCENT = 90, ROOM_US_A_SERVER = 100, LIST_BYTES = 300 };
 static const char WARN[] = "disks over 80 % full", URGENT[] = "disks over 90 % full",
                   FAILED[] = "disks that failed", WRITING[] = "writing new data";
+static const char TRASH_TEXT[] = "no space: deleted files still fill the disks; that space returns "
+                                 "by itself, so try again, or write more slowly";
 
 static const struct blk__heard *heard_live(const struct blk__master *master,
                                            const struct blk__server *s)
@@ -27,22 +29,28 @@ static uint32_t percent_full(const struct blk__heard *heard)
     return total > heard->bytes_free ? (uint32_t)(100 - heard->bytes_free * 100 / total) : 0;
 }
 
-enum room { ROOM_NOW, ROOM_WITHOUT_TRASH };
+/* How much a disk must have free to count as having room. */
+struct room {
+    uint64_t percent; /* of its reserve */
+    bool with_trash;  /* Deleted files count as free space. */
+};
+static const struct room ABOVE_RESERVE = { .percent = 100 };
 
 /* A new leader has not heard of all. It does not refuse writes for what it does not know. */
-static bool has_room(const struct blk__master *master, const struct blk__server *s, enum room room)
+static bool has_room(const struct blk__master *master, const struct blk__server *s,
+                     struct room room)
 {
     const struct blk__heard *heard = heard_live(master, s);
     if (!heard)
         return blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_UNHEARD;
-    if (room == ROOM_WITHOUT_TRASH && ch_now(master->env) < heard->trash.until)
-        return heard->bytes_free + heard->trash.bytes >= heard->bytes_reserve;
-    return !blk__heard_is_full(heard);
+    bool counts_trash = room.with_trash && ch_now(master->env) < heard->trash.until;
+    return heard->bytes_free + (counts_trash ? heard->trash.bytes : 0) >=
+           heard->bytes_reserve * room.percent / 100;
 }
 
 /* A machine takes one replica of a block, so only one of its disks counts. */
 static bool is_first_with_room(const struct blk__master *master, const struct blk__server *server,
-                               enum room room)
+                               struct room room)
 {
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         if (strcmp(s->machine, server->machine) == 0 && has_room(master, s, room))
@@ -50,18 +58,30 @@ static bool is_first_with_room(const struct blk__master *master, const struct bl
     return false;
 }
 
-static bool quorum_has_room(const struct blk__master *master, enum room room)
+/* It counts no more machines than a block has replicas. */
+static uint32_t machines_with(const struct blk__master *master, struct room room)
 {
     uint32_t count = 0;
-    for (const struct blk__server *s = master->state.servers; s && count < master->state.quorum;
+    for (const struct blk__server *s = master->state.servers; s && count < master->state.replicas;
          s = s->hh.next)
         count += has_room(master, s, room) && is_first_with_room(master, s, room);
-    return count >= master->state.quorum;
+    return count;
 }
 
-static bool room_returns(const struct blk__master *master)
+/* Whether writers should wait until deleted files are freed. If possible, they begin to wait before
+ * a disk is down to its reserve. Such a disk gets no new blocks, which is a lag, and a lag keeps
+ * the trash for longer. They do so only for much trash, or a little of it could stall them for ever.
+ */
+static bool is_trash_in_the_way(const struct blk__master *master)
 {
-    return !con_log_is_full(master->log) && quorum_has_room(master, ROOM_WITHOUT_TRASH);
+    if (con_log_is_full(master->log))
+        return false;
+    if (machines_with(master, ABOVE_RESERVE) < master->state.quorum)
+        return machines_with(master, (struct room){ .percent = 100, .with_trash = true }) >=
+               master->state.quorum;
+    return master->early_from &&
+           machines_with(master, (struct room){ .percent = 150 }) <
+               machines_with(master, (struct room){ .percent = 200, .with_trash = true });
 }
 
 /* Appends to a list for people. A long one ends with "...". */
@@ -87,14 +107,11 @@ const char *blk__master_full(struct blk__master *master, struct base_arena *aren
         names = and_also(arena, names, s->machine);
         percent = percent_full(heard) < percent ? percent_full(heard) : percent;
     }
-    if (!*names || quorum_has_room(master, ROOM_NOW))
+    if (!*names || machines_with(master, ABOVE_RESERVE) >= master->state.quorum)
         return NULL;
     blk__master_count_trash(master);
-    if (room_returns(master))
-        return base_arena_printf(arena,
-                                 "no space: deleted files still fill the disks of %s; that space "
-                                 "returns by itself, so try again, or write more slowly",
-                                 names);
+    if (is_trash_in_the_way(master))
+        return TRASH_TEXT;
     return base_arena_printf(
         arena, "no space: the disks of %s are %u %% full; delete data or add machines", names,
         percent);
@@ -130,8 +147,10 @@ struct base_status blk__serve_space(void *self, struct ch_call *call, const void
     if (full) {
         blk__master_tell_disks(master); /* people are told no later than clients */
         out->full = ch_data_str(full);
-        out->room_returns = room_returns(master);
-    } else {
+    }
+    if (is_trash_in_the_way(master)) {
+        out->wait = ch_data_str(TRASH_TEXT);
+    } else if (!full) {
         master->room_until =
             ch_in(master->env, HASH_COUNT(master->state.servers) * CH_US * ROOM_US_A_SERVER);
     }
@@ -179,7 +198,7 @@ void blk__master_tell_disks(struct blk__master *master)
     tell(master, URGENT, urgent);
     tell(master, FAILED, failed);
     const char *full = master->term ? blk__master_full(master, &arena) : NULL;
-    if (full && !room_returns(master))
+    if (full && !is_trash_in_the_way(master))
         ch_trouble_because(master->env, WRITING, BASE_REASON_NO_SPACE, "%s", full);
     else
         ch_trouble_over(master->env, WRITING);

@@ -311,8 +311,7 @@ struct base_status blk_space(struct blk_client *client, ch_time deadline, struct
                              struct blk_space *space)
 {
     struct base_status status = trip(client, "space", "");
-    *space =
-        (struct blk_space){ store.faults.full, 1 << 30, .room_returns = store.faults.room_returns };
+    *space = (struct blk_space){ store.faults.full, 1 << 30, .wait = store.faults.wait };
     return status;
 }
 

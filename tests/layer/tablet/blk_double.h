@@ -21,7 +21,7 @@ struct blk_double_faults {
     const char *slow;    /* appends to files below this prefix take so much longer; NULL: none */
     ch_time slow_by;
     const char *full;    /* what blk_space says; NULL: there is room */
-    bool room_returns;   /* It says that too. */
+    const char *wait;    /* It says that too. */
     bool damage_records; /* the first replica that blk_read_record asks has a wrong byte */
     /* Calls of this kind ("delete", "link", "list") fail for paths with this prefix; NULL: none. */
     const char *refused, *refused_below;

@@ -79,7 +79,8 @@ static CH_WAITS void wait_for_the_trash(void)
     struct ch_gather gather;
     void *reply;
 
-    blk_double_faults(&(struct blk_double_faults){ .full = "no space: yet", .room_returns = true });
+    blk_double_faults(
+        &(struct blk_double_faults){ .full = "no space: yet", .wait = "no space: yet" });
     pass_time(2 * CH_S);
     ch_time begun = cell_in(cell, 0);
     struct ch_call_options options = { .deadline = begun + 4 * CH_S, .no_retry = true };

@@ -32,8 +32,10 @@ static void begin(size_t masters, const char *level)
     blk_cluster_level_set(&bed.cluster, level);
     for (size_t i = 0; i < masters; i++)
         restart_with(&bed.cluster.masters[i], "trash-keep", "60s");
-    for (size_t i = 0; i < bed.cluster.server_count; i++)
+    for (size_t i = 0; i < bed.cluster.server_count; i++) {
+        blk_cluster_node_set(&bed.cluster.servers[i], "space-reserve-percent", "50");
         restart_with(&bed.cluster.servers[i], "space-reserve-bytes", "4MiB");
+    }
     bed_connect();
 }
 
@@ -136,8 +138,8 @@ Test(trash, keeps_the_files_from_before_a_lag)
 
         leave_free(RESERVE * 3 / 2);
         bed_pass(20 * CH_S);
-        ch_sim_crash((master_lags ? &bed.cluster.masters[0] : &bed.cluster.servers[0])->node);
         bed_do(delete_main, old);
+        ch_sim_crash((master_lags ? &bed.cluster.masters[0] : &bed.cluster.servers[0])->node);
         ch_time deleted = ch_sim_now(bed.sim);
 
         bed_pass(5 * CH_S);
@@ -160,17 +162,40 @@ Test(trash, room_returns_if_deleted_files_take_enough_of_it)
     bed_do(delete_main, small);
     bed_pass(CH_S);
     bed_do(space_main, nullptr);
-    cr_assert(space.full && strstr(space.full, "delete data") && !space.room_returns);
+    cr_assert(space.full && strstr(space.full, "delete data") && !space.wait);
 
     bed_do(delete_main, large);
     bed_pass(300 * CH_MS);
     int answers = 0;
 
     for (bed_do(space_main, nullptr); space.full; bed_do(space_main, nullptr)) {
-        cr_assert(space.room_returns && strstr(space.full, "deleted files"), "%s", space.full);
+        cr_assert(space.wait && strstr(space.full, "deleted files"), "%s", space.full);
         cr_assert_lt(++answers, 300);
         bed_pass(50 * CH_MS);
     }
     cr_assert_gt(answers, 100);
+    bed_end();
+}
+
+/* Otherwise new blocks would lack the replica on that disk. A little trash holds nobody up. */
+Test(trash, writers_wait_before_it_takes_one_disk_down_to_its_reserve)
+{
+    begin(1, "8");
+    struct bed_file *small = bed_write(FILE_BYTES), *large = bed_write(RESERVE);
+    struct ch_sim_node *node = bed.cluster.servers[0].node;
+
+    bed_pass(5 * CH_S);
+    ch_sim_disk_limit(node, ch_sim_disk_used(node) + RESERVE * 3 / 2 - FILE_BYTES / 2);
+    bed_do(delete_main, small);
+    bed_pass(2 * CH_S);
+    bed_do(space_main, nullptr);
+    cr_assert(!space.full && !space.wait);
+    bed_do(delete_main, large);
+    bed_pass(2 * CH_S);
+    bed_do(space_main, nullptr);
+    cr_assert(!space.full && space.wait);
+    bed_pass(BLK_TRASH_KEEP_MIN_S * CH_S);
+    bed_do(space_main, nullptr);
+    cr_assert(!space.full && !space.wait);
     bed_end();
 }

@@ -473,7 +473,7 @@ static void run_overwrites(void *of_entities)
 
 static void overwrite(bool of_entities)
 {
-    static const char *const limits[] = { "--space-reserve-bytes=16MiB",
+    static const char *const limits[] = { "--space-reserve-bytes=8MiB",
                                           "--space-reserve-percent=50",
                                           "--trash-keep=60s",
                                           "--memtable-bytes=256KiB",

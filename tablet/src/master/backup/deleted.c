@@ -31,7 +31,7 @@ bool tab_disks_are_full(struct tab_admin *admin)
     struct blk_space space = { 0 };
     ch_time deadline = MIN(admin->deadline, ch_in(admin->master->env, SPACE_TIMEOUT_S * CH_S));
     base_status_drop(blk_space(admin->master->blk, deadline, admin->arena, &space));
-    return space.full && !space.room_returns;
+    return space.full && !space.wait;
 }
 
 /* The worker never runs beside DeleteTable. So a record that is not READY has failed. */

@@ -6,6 +6,7 @@
 #include "engine/mutation.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { FRESH_MS = 1000, STALE_MS = 3000, ANSWER_MS = 1000, FLUSH_BYTES_MIN = 1 << 20 };
 enum { REFUSE_MS = 50 }; /* A client whose deadline has passed would not see the refusal. */
@@ -20,6 +21,7 @@ void tab_space_init(struct tab_space *space, struct ch_env *env, struct blk_clie
 void tab_space_free(struct tab_space *space)
 {
     free(space->full);
+    free(space->wait);
 }
 
 static void ask(void *arg)
@@ -32,7 +34,8 @@ static void ask(void *arg)
     free(space->full);
     space->full = answer.full ? base_strdup(answer.full) : NULL;
     space->bytes_free = answer.bytes_free;
-    space->room_returns = answer.room_returns;
+    free(space->wait);
+    space->wait = answer.wait ? base_strdup(answer.wait) : NULL;
     space->frees_early = answer.frees_early;
     space->asked = ch_now(space->env);
     space->asking = false;
@@ -55,8 +58,14 @@ void tab_space_look(struct tab_space *space)
 /* Whether the disks may have filled up, or got room, since the last answer. */
 static bool is_in_doubt(const struct tab_space *space)
 {
-    return is_old(space) && (space->full || space->bytes_free < TIGHT_BYTES ||
+    return is_old(space) && (space->full || space->wait || space->bytes_free < TIGHT_BYTES ||
                              ch_now(space->env) - space->asked >= STALE_MS * CH_MS);
+}
+
+static struct base_status refusal(const char *text)
+{
+    return base_status_because(base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", text),
+                               BASE_REASON_NO_SPACE);
 }
 
 struct base_status tab_space_check(struct tab_space *space)
@@ -65,23 +74,21 @@ struct base_status tab_space_check(struct tab_space *space)
     while (space->asking && is_in_doubt(space))
         if (ch_cond_wait(&space->told, CH_NEVER) != CH_OK)
             break;
-    return space->full
-               ? base_status_because(base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", space->full),
-                                     BASE_REASON_NO_SPACE)
-               : BASE_STATUS_OK;
+    return space->full ? refusal(space->full) : BASE_STATUS_OK;
 }
 
 struct base_status tab_space_await(struct tab_space *space, ch_time deadline)
 {
     for (;;) {
         struct base_status status = tab_space_check(space);
-        if (!base_failed(status) || !space->room_returns)
+        if (!space->wait)
             return status;
-        /* A cancelled check has not waited for its answer, so the next one may be overdue. */
-        ch_time next_answer = space->asked + FRESH_MS * CH_MS;
-        if (ch_cancelled() || next_answer >= deadline - REFUSE_MS * CH_MS)
-            return base_status_retry_in(status, FRESH_MS);
         base_status_free(&status);
+        /* A server that stops asks no more. Then the answer's age must not make this loop spin. */
+        ch_time next_answer =
+            MAX(space->asked + FRESH_MS * CH_MS, ch_in(space->env, REFUSE_MS * CH_MS));
+        if (ch_cancelled() || next_answer >= deadline - REFUSE_MS * CH_MS)
+            return base_status_retry_in(refusal(space->wait), FRESH_MS);
         ch_sim_probe(space->env, "tablet write waited for the trash");
         CH_TRACE_WAIT("room on the disks", ch_sleep_until(space->env, next_answer));
     }

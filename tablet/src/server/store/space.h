@@ -17,11 +17,13 @@ struct tab_space {
     struct blk_client *blk;
     struct ch_gate *gate;
     bool asking;
-    ch_time asked;                  /* when the last answer came, or none */
-    struct ch_cond told;            /* it came */
-    char *full;                     /* the refusal's text; NULL: there is room, or nobody knows */
-    uint64_t bytes_free;            /* UINT64_MAX: nobody knows */
-    bool room_returns, frees_early; /* as in struct blk_space */
+    ch_time asked;       /* when the last answer came, or none */
+    struct ch_cond told; /* it came */
+    char *full;          /* the refusal's text; NULL: there is room, or nobody knows */
+    uint64_t bytes_free; /* UINT64_MAX: nobody knows */
+    /* These two are as in struct blk_space. */
+    char *wait;
+    bool frees_early;
 };
 
 /* `gate`: of the fibers that ask. */
