@@ -7,7 +7,7 @@ if(TARGET backup_core AND TARGET clustermgr_core AND TARGET blockstore_core AND 
     ${here}/cell_registers.c ${here}/cell_rows.c ${here}/cell_tasks.c ${here}/cell_indexes.c ${here}/cell_wide.c ${here}/cell_shards.c
     ${here}/cell_tickets.c ${here}/cell_databases.c ${here}/cell_hot_lists.c ${here}/cell_counters.c ${here}/cell_clocks.c ${here}/test_clocks.c
     ${here}/cell_level.c ${here}/cell_partial.c ${here}/cell_endpoints.c ${here}/test_partial.c ${here}/test_stalls.c
-    ${here}/test_recover_machines.c ${here}/test_recover_table.c ${here}/recover_faults.c ${here}/recover_writes.c ${here}/recover_backup.c
+    ${here}/test_recover_machines.c ${here}/test_recover_table.c ${here}/test_recover_trash.c ${here}/recover_faults.c ${here}/recover_writes.c ${here}/recover_backup.c
     ${here}/cell_past.c ${here}/test_history.c ${here}/test_late_writes.c ${here}/recover_history.c
     ${here}/test_answers.c ${here}/answers_writers.c ${here}/answers_implicit.c ${here}/answers_shortcuts.c ${here}/test_restores.c ${here}/restores_readers.c
     ${model}/model.c ${model}/model_json.c ${model}/model_checks.c ${model}/model_metadata.c ${model}/bed_calls.c
@@ -23,8 +23,7 @@ if(TARGET backup_core AND TARGET clustermgr_core AND TARGET blockstore_core AND 
            stalls_of_masters_restart_no_server a_failed_tabletserver_is_replaced_promptly
            one_kind_of_fault a_seed_is_one_run an_acknowledged_write_that_is_not_there_is_found a_disk_that_lies_about_sync_is_found
            a_machine_that_is_cut_off_costs_others_seconds wrong_clocks_in_a_swarm_of_faults reads_at_followers_in_a_swarm_of_faults
-           a_late_write_* a_replay_* two_of_three_machines_are_lost one_of_two_machines_is_lost the_only_machine_has_a_damaged_log
-           a_damaged_log_on_a_filling_disk)
+           a_late_write_* a_replay_* two_of_three_machines_are_lost one_of_two_machines_is_lost the_only_machine_has_a_damaged_log)
   target_compile_definitions(sim_cell PRIVATE CELL_JOBS_DIR="${CMAKE_SOURCE_DIR}/jobs" CELL_LEVEL="${STRATA_LEVEL}")
   target_include_directories(sim_cell PRIVATE ${model})
   target_link_options(sim_cell PRIVATE LINKER:--wrap=ch_process_each LINKER:--wrap=tab_put_cells LINKER:--wrap=bak__ends_chunk)

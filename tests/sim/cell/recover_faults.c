@@ -258,8 +258,7 @@ static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
     if (world.fault->has_one_log) { /* the load fills a chunk within this time */
         cell_rest(5 * CH_S, 5 * CH_S);
         world.loss.possible_until_us = ch_wall_us(cell_env());
-        /* the trash of that time may be gone */
-        cell_rest(10 * CH_S, world.frees_early ? 12 * CH_S : 90 * CH_S);
+        cell_rest(10 * CH_S, 90 * CH_S); /* the trash of that time may be gone */
     }
     do {
         if (world.fault->has_one_log)
@@ -274,6 +273,18 @@ static CH_WAITS void damage_commit_logs(struct cell_program *blockserver)
         power(true);
         cell_rest(8 * CH_S, 8 * CH_S);
     }
+}
+
+void damage_all_commit_logs(void)
+{
+    struct cell_program *blockserver = program_of("blockserver");
+    struct used *logs = BASE_NEW_ARRAY(&cell.arena, struct used, FILES_MAX);
+    size_t count = list_new_logs(blockserver, NULL, 0, logs);
+
+    MUST(count > 0, "no commit log has a finished block");
+    for (size_t i = 0; i < count; i++)
+        for (size_t at = 4; at < 64 * SECTOR && at < logs[i].bytes; at += 16)
+            ch_sim_disk_flip(blockserver->node, logs[i].path, at, 4);
 }
 
 /* Flips a bit in the first entry of every finished SSTable, however old. */

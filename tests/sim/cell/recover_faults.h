@@ -18,7 +18,6 @@ extern struct world {
     size_t fault_count;
     struct writes_loss loss;
     size_t audit_records;
-    bool frees_early; /* The disks are so short of room that the trash is freed early. */
 } world;
 
 /* Of a survivor of several machines, and of the only machine. */
@@ -36,6 +35,8 @@ void power(bool on);
 void stop_in_order(struct cell_program *unused) CH_WAITS;
 /* The tablets are flushed, and their new server begins a new log. */
 void restart_the_tabletserver(void) CH_WAITS;
+/* Destroys the first 32 KiB of each commit log whose first block is finished. */
+void damage_all_commit_logs(void) CH_WAITS;
 
 /* test_recover_machines.c, also for test_recover_table.c. */
 void delete_a_database(struct ds_api *api) CH_WAITS;

@@ -422,7 +422,7 @@ Test(sim_cell, full_disks_are_freed_by_a_stricter_gc_rule, .timeout = 600)
 
 /* ---- deleted files alone fill the disks ---- */
 
-enum { OVERWRITTEN = 4, OVERWRITES = 240 };
+enum { OVERWRITTEN = 4, ROW_WRITES = 240, ENTITY_WRITES = 100 };
 
 /* The client's deadline is shorter than some waits, so it tries again when it is told to. */
 static CH_WAITS void overwrite_row(struct ds_api *api, int row)
@@ -459,7 +459,7 @@ static void run_overwrites(void *of_entities)
               "{\"parent\":\"projects/p/instances/i\",\"tableId\":\"rows\",\"table\":"
               "{\"columnFamilies\":{\"f\":{\"gcRule\":{\"maxNumVersions\":1}}}}}");
     limit_disks();
-    for (int i = 0; i < (*(bool *)of_entities ? OVERWRITES / 4 : OVERWRITES); i++) {
+    for (int i = 0; i < (*(bool *)of_entities ? ENTITY_WRITES : ROW_WRITES); i++) {
         if (*(bool *)of_entities)
             MUST(write_one(&api, i % OVERWRITTEN, false) == DS_DONE, "write %d: %s", i, api.said);
         else

@@ -247,14 +247,6 @@ static CH_WAITS void accept_the_damage(struct ds_api *api)
     blk_client_free(blk);
 }
 
-/* The reserve is half of such a disk. So it is about to be full, but takes all writes. */
-static void leave_little_room(void)
-{
-    for (size_t i = 0; i < cell.program_count; i++)
-        if (strstr(cell.programs[i]->name, "blockserver"))
-            ch_sim_disk_limit(cell.programs[i]->node, 256 << 20);
-}
-
 static void run(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -264,15 +256,11 @@ static void run(void *arg)
     cell_up();
     ds_open(&api, cell_env(), 0);
     live(&api);
-    if (world.frees_early)
-        leave_little_room();
     world.survivor = cell_below(world.machines);
     backup_start();
     cell_rest(0, cell_below(4) ? 0 : 2 * CH_S);
     fault_inject(fault);
     writes_stop();
-    MUST(!world.frees_early || ch_sim_probe_count(cell.sim, "blockstore trash freed early") > 0,
-         "the disk had room");
     recover_machine(&api);
     backup_check(&api, &world.loss);
     writes_everywhere(&api);
@@ -304,19 +292,17 @@ static void run_seed(uint64_t seed)
     const char *const limits[] = { world.machines > 1 ? "--trash-keep=4s" : "--trash-keep=60s",
                                    NULL };
 
-    const char *const one_log[] = { "--block-bytes=256KiB",
-                                    "--log-segment-bytes=64MiB",
-                                    "--memtable-bytes=16MiB",
-                                    "--memory-bytes-max=256MiB",
-                                    "--tablet-split-bytes=256MiB",
-                                    "--metadata-split-bytes=32MiB",
-                                    "--merge-after=600s",
-                                    "--busy-requests-per-second=0",
-                                    "--balance-bytes=1GiB",
-                                    "--trash-keep=60s",
-                                    world.frees_early ? "--space-reserve-bytes=2GiB" : NULL,
-                                    "--space-reserve-percent=50",
-                                    NULL };
+    static const char *const one_log[] = { "--block-bytes=256KiB",
+                                           "--log-segment-bytes=64MiB",
+                                           "--memtable-bytes=16MiB",
+                                           "--memory-bytes-max=256MiB",
+                                           "--tablet-split-bytes=256MiB",
+                                           "--metadata-split-bytes=32MiB",
+                                           "--merge-after=600s",
+                                           "--busy-requests-per-second=0",
+                                           "--balance-bytes=1GiB",
+                                           "--trash-keep=60s",
+                                           NULL };
 
     static const int64_t history_s[] = { 0, 3600, 30, 0, 3600 };
 
@@ -360,17 +346,6 @@ Test(sim_cell, the_only_machine_has_a_damaged_log, .timeout = 1200)
     run_seeds(1, DAMAGES, DAMAGE_COUNT, DAMAGE_COUNT);
     cr_assert(seeds_first(1) != 1 || seeds_count_all(DAMAGE_COUNT) < DAMAGE_COUNT ||
               swarm_reached("compressed frame salvaged"));
-}
-
-/* The damaged log has METADATA's records of files whose predecessors are already freed. */
-Test(sim_cell, a_damaged_log_on_a_filling_disk, .timeout = 600)
-{
-    const struct fault *fault = DAMAGES;
-
-    while (!fault->has_one_log)
-        fault++;
-    world = (struct world){ .machines = 1, .faults = fault, .fault_count = 1, .frees_early = true };
-    run_seed(4 * ch_sim_seed(1)); /* Each fourth round begins at the newest level. */
 }
 
 Test(sim_cell, a_corrected_byte_costs_no_history, .timeout = 300)
