@@ -9,7 +9,7 @@
 
 #define INSTANCE "projects/p/instances/i"
 
-enum { BLOCK_BYTES = 256 << 10, MERGED_FILES = 4, RUN_S = 1000 };
+enum { JOURNAL_BYTES = 6 << 20, FILLER_BYTES = 100000, MERGED_FILES = 4, RUN_S = 1000 };
 
 static CH_WAITS void put(struct ds_api *api, const char *row, size_t value_bytes)
 {
@@ -93,13 +93,16 @@ static void run(void *unused)
     }
     cell_rest(CH_S, CH_S);
     MUST(the_tablet(&api)->n_files == 1, "the files are not merged");
-    put(&api, "end of the log's first block", 2 * BLOCK_BYTES);
+    /* Afterwards the blockserver's journal has no copy of the log's first block. */
+    for (int bytes = 0; bytes < JOURNAL_BYTES; bytes += FILLER_BYTES)
+        put(&api, "filler", FILLER_BYTES);
     cell_rest(12 * CH_S, 12 * CH_S);
     MUST(ch_sim_probe_count(cell.sim, "blockstore trash freed early") > 0, "the disk had room");
 
     damage_all_commit_logs();
     power(false);
     recover_machine(&api);
+    MUST(world.loss.damage_count > 0, "the damage has cost nothing");
     read.table_name = ch_data_str(BT_TABLE);
     OK(tab_read_rows(api.bigtable, &read, recover_deadline(), on_row, &found));
     MUST(found, "the old row is lost");
@@ -113,6 +116,8 @@ Test(sim_cell, a_damaged_log_on_a_filling_disk_costs_no_old_row, .timeout = 300)
                                           "--space-reserve-bytes=2GiB",
                                           "--space-reserve-percent=50",
                                           "--block-bytes=256KiB",
+                                          "--journal-segments=3",
+                                          "--direct-append-bytes=256KiB",
                                           "--log-segment-bytes=64MiB",
                                           "--memtable-bytes=16MiB",
                                           "--memory-bytes-max=256MiB",
