@@ -7,6 +7,8 @@
  *
  * If deleted files take the missing room, nobody has to act, so writers are told to wait. */
 
+#include <sys/param.h>
+
 #include "chassis/trouble.h"
 #include "master_int.h"
 
@@ -43,9 +45,8 @@ static bool has_room(const struct blk__master *master, const struct blk__server 
     const struct blk__heard *heard = heard_live(master, s);
     if (!heard)
         return blk__reports_health(&master->reports, s->id, ch_now(master->env)) == BLK_UNHEARD;
-    bool counts_trash = room.with_trash && ch_now(master->env) < heard->trash.until;
-    return heard->bytes_free + (counts_trash ? heard->trash.bytes : 0) >=
-           heard->bytes_reserve * room.percent / 100;
+    uint64_t trash = room.with_trash ? MAX(heard->trash.most, heard->trash.before) : 0;
+    return heard->bytes_free + trash >= heard->bytes_reserve * room.percent / 100;
 }
 
 /* A machine takes one replica of a block, so only one of its disks counts. */

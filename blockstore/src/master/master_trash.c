@@ -23,8 +23,9 @@ enum {
     RESERVES_FREE = 2, /* A disk with fewer reserves free is about to be full. */
     RESERVES_FREE_NOTICE = 4, /* The notice comes earlier, so that it has run out by then. */
     COUNT_EVERY_MS = 200,
-    /* The space of a purged file shows as free only after some heartbeats. */
-    COUNT_VALID_S = 3
+    /* The space of a purged file shows as free only after some heartbeats. So a sum of the trash
+     * counts until the end of the next such period. */
+    PERIOD_S = 3
 };
 
 static bool a_member_lags(struct blk__master *master)
@@ -145,6 +146,7 @@ void blk__master_count_trash(struct blk__master *master)
     struct blk__file *file = NULL;
     if (now < master->trash_counted_at + COUNT_EVERY_MS * CH_MS)
         return;
+    int64_t periods = now / (PERIOD_S * CH_S) - master->trash_counted_at / (PERIOD_S * CH_S);
     master->trash_counted_at = now;
     while ((file = blk__state_trash_next(&master->state, file))) {
         for (size_t i = 0; i < file->block_count; i++) {
@@ -155,10 +157,11 @@ void blk__master_count_trash(struct blk__master *master)
         }
     }
     for (struct blk__heard *heard = master->reports.servers; heard; heard = heard->hh.next) {
-        if (heard->trash.counted >= heard->trash.bytes || now >= heard->trash.until) {
-            heard->trash.bytes = heard->trash.counted;
-            heard->trash.until = now + COUNT_VALID_S * CH_S;
+        if (periods > 0) {
+            heard->trash.before = periods == 1 ? heard->trash.most : 0;
+            heard->trash.most = 0;
         }
+        heard->trash.most = MAX(heard->trash.most, heard->trash.counted);
         heard->trash.counted = 0;
     }
 }

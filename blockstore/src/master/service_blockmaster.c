@@ -29,7 +29,8 @@ static const struct ch_config_key keys[] = {
     CH_CONFIG(config, dead_after, "dead-after", CH_CONFIG_DURATION, "10s",
               "silence after which a blockserver counts as dead"),
     CH_CONFIG(config, trash_keep, "trash-keep", CH_CONFIG_DURATION, "60s",
-              "how long the blocks of a deleted file are kept; at most 10 s when a disk fills up"),
+              "how long the blocks of a deleted file are kept; 10 s if a disk is nearly full and "
+              "no machine lags"),
     CH_CONFIG(config, trash_keep_lagging, "trash-keep-lagging", CH_CONFIG_DURATION, "168h",
               "longest time that the blocks of a deleted file are kept while a machine is down or "
               "lags, if the disks have room"),

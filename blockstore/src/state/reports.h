@@ -26,10 +26,10 @@ struct blk__heard {
     ch_time at;     /* last heartbeat */
     uint64_t beats; /* complete heartbeats */
     uint64_t bytes_free, bytes_total, bytes_reserve;
-    struct {              /* the deleted files on its disk (master_trash.c) */
-        uint64_t counted; /* Their bytes, while they are being added up. */
-        uint64_t bytes;   /* The greatest recent sum. */
-        ch_time until;    /* That sum counts until then. */
+    struct {              /* the bytes of deleted files on its disk (master_trash.c) */
+        uint64_t counted; /* The sum, while it is being made. */
+        uint64_t most;    /* The greatest sum of this period. */
+        uint64_t before;  /* That of the period before. */
     } trash;
     uint32_t streams;
     bool disk_failed;

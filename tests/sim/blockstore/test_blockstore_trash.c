@@ -151,29 +151,31 @@ Test(trash, keeps_the_files_from_before_a_lag)
     }
 }
 
-/* From the deletion until the room is back, no answer tells anybody to delete data. */
+/* From the last deletion until the room is back, no answer tells anybody to delete data. The files
+ * are purged one after the other, and the space of each shows as free only some time later. */
 Test(trash, room_returns_if_deleted_files_take_enough_of_it)
 {
-    begin(1, "8");
-    struct bed_file *small = bed_write(1000), *large = bed_write(FILE_BYTES);
-
-    bed_pass(5 * CH_S);
-    leave_free(RESERVE - FILE_BYTES / 2);
-    bed_do(delete_main, small);
-    bed_pass(CH_S);
-    bed_do(space_main, nullptr);
-    cr_assert(space.full && strstr(space.full, "delete data") && !space.wait);
-
-    bed_do(delete_main, large);
-    bed_pass(300 * CH_MS);
+    enum { FILES = 16, BYTES = 200000 };
     int answers = 0;
 
+    begin(1, "8");
+    for (int i = 0; i < FILES; i++)
+        bed_write(BYTES);
+    bed_pass(5 * CH_S);
+    leave_free(RESERVE - FILES * BYTES + BYTES / 2);
+    for (int i = 0; i < FILES; i++) {
+        bed_pass(500 * CH_MS);
+        bed_do(space_main, nullptr);
+        cr_assert(space.full && strstr(space.full, "delete data") && !space.wait, "file %d", i);
+        bed_do(delete_main, &bed.files[i]);
+    }
+    bed_pass(300 * CH_MS);
     for (bed_do(space_main, nullptr); space.full; bed_do(space_main, nullptr)) {
         cr_assert(space.wait && strstr(space.full, "deleted files"), "%s", space.full);
-        cr_assert_lt(++answers, 300);
-        bed_pass(50 * CH_MS);
+        cr_assert_lt(++answers, 1000);
+        bed_pass(20 * CH_MS);
     }
-    cr_assert_gt(answers, 100);
+    cr_assert_gt(answers, 400);
     bed_end();
 }
 
