@@ -15,7 +15,7 @@ static size_t read_byte(struct base_bytes rest, uint8_t *byte)
     BASE_ASSERT(rest.len > 0);
     if (at[0] != '\\') {
         *byte = at[0];
-        return memchr(operators, at[0], strlen(operators)) ? 0 : 1;
+        return at[0] != 0 && strchr(operators, at[0]) ? 0 : 1;
     }
     /* RE2 lets a backslash quote any ASCII character but a letter or a digit. */
     if (rest.len >= 2 && isascii(at[1]) && !isalnum(at[1])) {

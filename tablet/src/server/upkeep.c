@@ -135,7 +135,9 @@ static void done(struct tab_server *server, struct tab_tablet *tablet, const cha
         bool too_large = tab_space_flush_limit(&server->store.space,
                                                tab_tablet_memory_bytes(tablet)) < UINT64_MAX;
         bool later = (work == MERGE || too_large) && status.code == BASE_RESOURCE_EXHAUSTED;
-        *after = ch_in(server->env, (later ? NO_SPACE_MS : FAILED_MS) * CH_MS);
+        /* If other deleted files were in the way, the work fits as soon as they are freed. */
+        int64_t later_ms = server->store.space.wait ? BLK_TRASH_KEEP_MIN_S * 1000 : NO_SPACE_MS;
+        *after = ch_in(server->env, (later ? later_ms : FAILED_MS) * CH_MS);
         ch_trouble_because(server->env, name, status.reason, "%s", base_status_text(&status));
     }
     base_status_free(&status);
