@@ -213,7 +213,7 @@ const sections = {
     ['MutateRow', 'A row\'s key is stored with each mutation, and these copies may take 16 MiB in one request. So a 4 KiB key allows 4,096 mutations.', () =>
       refuses(3, /4096/, () => call('MutateRow', { table_name: table, row_key: Buffer.alloc(4096, 'k'), mutations: Array(4097).fill({ delete_from_row: {} }) })),
     'allows 100,000 with any key'],
-    ['ReadRows', 'A regular expression gets RESOURCE_EXHAUSTED if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value.', async () => {
+    ['ReadRows', 'A regular expression gets RESOURCE_EXHAUSTED if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value. An escaped literal, alone or before `\\C*`, has no limit.', async () => {
       const { name: table_name } = await create('costly');
       const match = pattern => read({ table_name, filter: { value_regex_filter: B(pattern) } });
       await write('a', set('x', 'b'.repeat(200000)), { table_name });
