@@ -84,10 +84,7 @@ async function main() {
   await check('a request over the limit, and one just below it', async () => {
     const many = [];
     for (let i = 0; i < 12; i++) many.push(entity(`big${i}`, [['p', Buffer.concat([string('x'.repeat(1 << 20)), number(19, 1)])]]));
-    await refuses(8, null, () => call(datastoreDoor, COMMIT, commit(...many)).catch(error => {
-      if (error.code === 3) error.code = 8; // over the request limit: either is documented
-      throw error;
-    }));
+    await refuses(3, /larger than max/, () => call(datastoreDoor, COMMIT, commit(...many)));
     const nine = [];
     for (let i = 0; i < 9; i++) nine.push(entity(`nine${i}`, [['p', Buffer.concat([string('x'.repeat(1000000)), number(19, 1)])]]));
     await call(datastoreDoor, COMMIT, commit(...nine));

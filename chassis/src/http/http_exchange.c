@@ -247,8 +247,7 @@ static enum MHD_Result send_refusal(struct exchange *exchange)
 {
     static const char protobuf[] = "application/x-protobuf", json[] = "application/json";
     const char *type = header(exchange, "Content-Type");
-    enum base_code code = exchange->refusal == 413   ? BASE_RESOURCE_EXHAUSTED
-                          : exchange->refusal == 503 ? BASE_UNAVAILABLE
+    enum base_code code = exchange->refusal == 503   ? BASE_UNAVAILABLE
                           : exchange->refusal == 403 ? BASE_PERMISSION_DENIED
                                                      : BASE_INVALID_ARGUMENT;
     struct ch_http_reply reply = { .content_type = "text/plain; charset=utf-8" };

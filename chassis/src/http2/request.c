@@ -92,7 +92,7 @@ static bool refuse(struct ch_tcall *call)
     if (call->header_bytes > METADATA_BYTES_MAX) {
         snprintf(text, sizeof(text), "the call has %zu bytes of metadata; the limit is %d",
                  call->header_bytes, METADATA_BYTES_MAX);
-        ch__h2_submit_status(call, "200", BASE_RESOURCE_EXHAUSTED, text, NULL, 0);
+        ch__h2_submit_status(call, "200", BASE_INVALID_ARGUMENT, text, NULL, 0);
     } else if (!call->is_post || !call->is_grpc || !call->path) {
         ch__h2_submit_status(call, call->is_post ? "415" : "405", BASE_INTERNAL,
                              "HTTP/2 is for gRPC at this port: use HTTP/1.1 for other requests",

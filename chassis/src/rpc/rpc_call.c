@@ -186,6 +186,15 @@ static void hold_bytes(struct ch_call *call, size_t bytes)
     call->held_bytes = bytes;
 }
 
+/* Takes the status of receiving a message. Between servers, gRPC's code for a message over a limit
+ * is RESOURCE_EXHAUSTED without a retry delay. A client would send that message again for ever. */
+static struct base_status final_for_client(const struct ch_call *call, struct base_status status)
+{
+    if (call->front && status.code == BASE_RESOURCE_EXHAUSTED && !status.retry_ms)
+        status.code = BASE_INVALID_ARGUMENT;
+    return status;
+}
+
 /* Receives the next message's bytes. *end: there is none, or the status has failed. */
 static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_buf *bytes,
                                               bool *end)
@@ -200,7 +209,7 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
     struct base_status status = call->transport->recv(call->tcall, bytes, end);
     *end = *end || base_failed(status);
     if (base_failed(status) || (*end && call->received) || (*end && method->client_streaming))
-        return status;
+        return final_for_client(call, status);
     if (*end)
         return base_status_make(BASE_INVALID_ARGUMENT, "%s: the client sent no request message",
                                 method->name);
@@ -215,7 +224,7 @@ static CH_WAITS struct base_status recv_bytes(struct ch_call *call, struct base_
         status = ch__proto_check(method->request, base_buf_bytes(bytes), LARGE_FIELDS_MAX);
     *end = base_failed(status);
     hold_bytes(call, *end ? 0 : bytes->len);
-    return status;
+    return final_for_client(call, status);
 }
 
 /* For a client's request, whose decoding took `bytes`. That can be fifty times its length. */

@@ -46,7 +46,10 @@ struct base_status qry_files_below(struct ch_objects volume, const char *folder,
 {
     size_t listed, export_count = 0;
     *count = 0;
-    BASE_TRY(ch_objects_below(volume, folder, FILES_MAX, arena, files, &listed));
+    struct base_status status = ch_objects_below(volume, folder, FILES_MAX, arena, files, &listed);
+    if (status.code == BASE_RESOURCE_EXHAUSTED && !status.retry_ms) /* it has too many files */
+        status.code = BASE_INVALID_ARGUMENT;
+    BASE_TRY(status);
     struct ch_s3_object *all = *files;
     struct base_bytes *exports = BASE_NEW_ARRAY(arena, struct base_bytes, listed + 1);
     for (size_t i = 0; i < listed; i++)

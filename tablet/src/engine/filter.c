@@ -309,7 +309,7 @@ static inline struct base_status check(struct tab_filter *filter)
     struct base_status refusal = filter->refusal;
     filter->refusal = BASE_STATUS_OK;
     BASE_TRY(refusal);
-    return base_status_make(BASE_RESOURCE_EXHAUSTED, "%s", filter->failure);
+    return base_status_make(BASE_FAILED_PRECONDITION, "%s", filter->failure);
 }
 
 struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_cell_view *cell,

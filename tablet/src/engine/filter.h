@@ -51,7 +51,7 @@ void tab_filter_limit(struct tab_filter *filter, struct tab_claim *claim);
  * `random` decides row_sample. False: no cell of this row can pass. */
 bool tab_filter_begin(struct tab_filter *filter, struct base_bytes row, uint64_t random,
                       tab_out_fn *out, void *self);
-/* RESOURCE_EXHAUSTED: a condition would hold back too much, interleaves would make too many
+/* FAILED_PRECONDITION: a condition would hold back too much, interleaves would make too many
  * copies, or regular expressions could take seconds. Also the errors of tab_claim_take. *done: no
  * later cell can pass. */
 struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_cell_view *cell,

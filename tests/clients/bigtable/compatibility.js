@@ -206,19 +206,19 @@ const sections = {
       const { name: table_name } = await create('large');
       const send = (count, mutation) => call('MutateRows', { table_name, entries: [{ row_key: B('a'), mutations: [set('x', Buffer.alloc(11 << 20)), ...Array(count).fill(mutation)] }] });
       same((await send(20, set('y', Buffer.alloc(1 << 20))))[0].entries[0].status.code || 0, 0);
-      await refuses(8, /larger than max/, () => send(21, set('y', Buffer.alloc(1 << 20))));
-      await refuses(8, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('a')) } }));
+      await refuses(3, /larger than max/, () => send(21, set('y', Buffer.alloc(1 << 20))));
+      await refuses(3, /more than 2000000 fields/, () => call('ReadRows', { table_name, rows: { row_keys: Array(2000000).fill(B('a')) } }));
       await call('DeleteTable', { name: table_name });
     }, 'takes cells of 100 MiB'],
     ['MutateRow', 'A row\'s key is stored with each mutation, and these copies may take 16 MiB in one request. So a 4 KiB key allows 4,096 mutations.', () =>
       refuses(3, /4096/, () => call('MutateRow', { table_name: table, row_key: Buffer.alloc(4096, 'k'), mutations: Array(4097).fill({ delete_from_row: {} }) })),
     'allows 100,000 with any key'],
-    ['ReadRows', 'A regular expression gets RESOURCE_EXHAUSTED if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value. An escaped literal, alone or before `\\C*`, has no limit.', async () => {
+    ['ReadRows', 'A regular expression gets FAILED_PRECONDITION if its compiled instructions times the bytes to match exceed 2^27, unless it has at most 14 instructions. `[ab]*a[ab]{1000}` handles a value of 130 KB, and `.*foo.*` any value. An escaped literal, alone or before `\\C*`, has no limit.', async () => {
       const { name: table_name } = await create('costly');
       const match = pattern => read({ table_name, filter: { value_regex_filter: B(pattern) } });
       await write('a', set('x', 'b'.repeat(200000)), { table_name });
       same(await match('.*foo.*'), '');
-      await refuses(8, null, () => match('[ab]*a[ab]{1000}'));
+      await refuses(9, null, () => match('[ab]*a[ab]{1000}'));
       await call('DeleteTable', { name: table_name });
     }],
     ['ReadRows', 'A request may name 200,000 keys and ranges.', async () => {
@@ -232,8 +232,8 @@ const sections = {
       const { request_stats } = (await call('ReadRows', { table_name: table, request_stats_view: 'REQUEST_STATS_FULL' })).pop();
       same(request_stats.full_read_stats_view.read_iteration_stats.rows_returned_count, '3');
     }],
-    ['ReadRows', 'With `BIGTABLE_EMULATOR_HOST`, `cbt` and Python\'s data client accept rows of at most 4 MiB. A filter may grow a row to four times its size plus 64 MiB by duplicating cells. Beyond that the read gets RESOURCE_EXHAUSTED.', () =>
-      refuses(8, /^(?!.*ReadRows to).*too many copies/, () => read({ filter: chain(...Array(40).fill(interleave({ pass_all_filter: true }, { pass_all_filter: true })), { block_all_filter: true }) }))],
+    ['ReadRows', 'With `BIGTABLE_EMULATOR_HOST`, `cbt` and Python\'s data client accept rows of at most 4 MiB. A filter may grow a row to four times its size plus 64 MiB by duplicating cells. Beyond that the read gets FAILED_PRECONDITION.', () =>
+      refuses(9, /^(?!.*ReadRows to).*too many copies/, () => read({ filter: chain(...Array(40).fill(interleave({ pass_all_filter: true }, { pass_all_filter: true })), { block_all_filter: true }) }))],
     ['CheckAndMutateRow ReadModifyWriteRow', 'Both are atomic.', async () => {
       const row = { table_name: table, row_key: B('d') }, claim = () => call('CheckAndMutateRow', { ...row, false_mutations: [set('x', '4')] });
       same([await claim(), await claim()], [{}, { predicate_matched: true }]);

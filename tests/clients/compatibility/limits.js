@@ -37,7 +37,7 @@ limit('Transforms of a mutation', '500', () => badPut('A mutation has more than 
 limit('Paths of a property mask', '1000', () => bad('A property mask has more than 1000 paths.', 'Lookup', { keys: [at('a')], property_mask: { paths: many(1001, i => `p${i}`) } }), () => lookup(at('a'), { property_mask: { paths: many(1000, i => `p${i}`) } }), 'is not known to have this limit');
 limit('Mutations of a commit', 'none but its size', undefined, () => commit(many(5000, i => upsert(key('Bulk', i + 1)))));
 const megabytes = n => ({ mode: 'NON_TRANSACTIONAL', mutations: many(n, i => upsert(key('Size', i + 1), { v: unindexed(str(x(1000000))) })) });
-limit('Bytes of a request', '10 MiB', () => refused('RESOURCE_EXHAUSTED', 'Received message larger than max', 'Commit', megabytes(11)), () => call('Commit', megabytes(10)));
+limit('Bytes of a request', '10 MiB', () => refused('INVALID_ARGUMENT', 'Received message larger than max', 'Commit', megabytes(11)), () => call('Commit', megabytes(10)));
 const equalTo = bytes => ({ kind: K, filter: where('v', 'EQUAL', unindexed(str(x(bytes)))) });
 limit('Bytes of a string or blob in a filter', '1500', () => bad('The value of property "v" is longer than 1500 bytes.', 'RunQuery', { query: equalTo(1501) }), () => run(equalTo(1500)));
 limit('Values of `IN`', '30', () => bad('IN supports up to 30 values. It has 31.', 'RunQuery', { query: { kind: K, filter: where('v', 'IN', list(...many(31, int))) } }), () => run({ kind: K, filter: where('v', 'IN', list(...many(30, int))) }));
@@ -86,7 +86,13 @@ error('NOT_FOUND', 'An unknown index or operation.', () => refused('NOT_FOUND', 
 error('FAILED_PRECONDITION', 'The query needs the composite index that the text gives.', () => refused('FAILED_PRECONDITION', 'no matching index found', 'RunQuery', { query: { kind: K, order: [prop('a'), prop('b')] } }));
 error('FAILED_PRECONDITION', 'A version mismatch with the strategy `FAIL`.', async () =>
   (await refused('FAILED_PRECONDITION', 'does not match', 'Commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ ...upsert(at('here')), base_version: 1, conflict_resolution_strategy: 'FAIL' }] })).replace(/\(\d+\)/, '(…)'));
-error('RESOURCE_EXHAUSTED', 'The request is over 10 MiB, the server is overloaded, or the disks are nearly full. Deletes still work on full disks.', () => refused('RESOURCE_EXHAUSTED', '', 'Commit', megabytes(11)));
+error('INVALID_ARGUMENT', 'The request is over 10 MiB.', () => refused('INVALID_ARGUMENT', '', 'Commit', megabytes(11)));
+error('RESOURCE_EXHAUSTED', 'The server is overloaded, the project is over a quota, or the disks are nearly full. Deletes still work on full disks.', async () => {
+  await strata('quota', 'set', 'throttled', '--writes-per-second', '1');
+  const request = { project_id: 'throttled', mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: { path: [{ kind: 'K', id: 1 }] } } }] };
+  assert.strictEqual((await until(() => call('Commit', request).then(() => null, refusal => refusal))).code, 8);
+  return '';
+});
 error('UNIMPLEMENTED', 'The method or the option is not served.', () => refused('UNIMPLEMENTED', '', 'ListDatabases', { parent: 'projects/compat', show_deleted: true }));
 error('PERMISSION_DENIED, UNAUTHENTICATED', 'The credentials are missing, invalid, of another project, or of too low a role.', async () => { await get(at('here')); return ''; });
 error('DEADLINE_EXCEEDED', 'The deadline passed. A commit may still have happened.', async () => {

@@ -136,7 +136,7 @@ async function memory() {
   });
   await check('requests that would be kept whole, or cost the square of their size', async () => {
     const name = 'projects/rival/instances/main/tables/b', families = count => ({ name, modifications: times(count, i => ({ id: `f${i}`, create: {} })) });
-    await exhausted(/1000 column families/, () => c.bigtable(rival, 'ModifyColumnFamilies', families(1001)));
+    await refuses(c.FAILED_PRECONDITION, /1000 column families/, () => c.bigtable(rival, 'ModifyColumnFamilies', families(1001)));
     await refuses(c.INVALID_ARGUMENT, /modifications/, () => c.bigtable(rival, 'ModifyColumnFamilies', families(2001)));
     await refuses(c.INVALID_ARGUMENT, /limit/, () => c.bigtable(rival, 'SetIamPolicy', { resource: name, policy: { bindings: [{ role: 'r', members: ['m'.repeat(70000)] }] } }));
     const labels = Object.fromEntries(times(65, i => [`l${i}`, '']));

@@ -132,7 +132,7 @@ module.exports = async () => {
     const lookup = more => once(session.request({
       ':method': 'POST', ':path': '/google.datastore.v1.Datastore/Lookup', 'content-type': 'application/grpc', te: 'trailers', ...more }).end(), 'response');
     const [answer] = await lookup({ one: 'x'.repeat(50000), two: 'x'.repeat(50000) });
-    assert.strictEqual(Number(answer['grpc-status']), c.RESOURCE_EXHAUSTED);
+    assert.strictEqual(Number(answer['grpc-status']), c.INVALID_ARGUMENT);
     await assert.rejects(lookup(headers), /Session closed with error code 9/); // libnghttp2 decodes no value over 64 KiB
     session.destroy();
     await refusedEverywhere('x'.repeat(10000), c.UNAUTHENTICATED, /too long/);

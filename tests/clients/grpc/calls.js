@@ -5,7 +5,7 @@ const { assert, range, until } = require('../check');
 const { answer, message, open } = require('./frames');
 const { HOUR_MS, MESSAGE_BYTES_MAX, echoMethods, grpc, outcome, say } = require('./server');
 
-const { OK, CANCELLED, DEADLINE_EXCEEDED, NOT_FOUND, RESOURCE_EXHAUSTED, ABORTED, UNIMPLEMENTED, UNAVAILABLE } = grpc.status;
+const { OK, CANCELLED, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, ABORTED, UNIMPLEMENTED, UNAVAILABLE } = grpc.status;
 const same = assert.deepStrictEqual;
 const noise = randomBytes(10 << 20);
 
@@ -80,14 +80,14 @@ const checks = {
     for (const algorithm of [grpc.compressionAlgorithms.gzip, grpc.compressionAlgorithms.deflate]) {
       const echo = client(echoMethods, { 'grpc.default_compression_algorithm': algorithm });
       for (const payload of [Buffer.alloc(0), noise.subarray(0, 100000), Buffer.alloc(1 << 20, 'ab')]) assert(payload.equals((await say(echo, { payload })).reply.payload));
-      same((await say(echo, { payload: Buffer.alloc(MESSAGE_BYTES_MAX) })).code, RESOURCE_EXHAUSTED);
+      same((await say(echo, { payload: Buffer.alloc(MESSAGE_BYTES_MAX) })).code, INVALID_ARGUMENT);
     }
   },
 
   'large messages, up to the limit': async ({ echo }) => {
     assert(noise.equals((await say(echo, { payload: noise })).reply.payload));
     const ofSize = bytes => say(echo, { payload: Buffer.alloc(bytes - 7), replyBytes: 1 }); // 7 bytes are tags and lengths
-    same([(await ofSize(MESSAGE_BYTES_MAX)).code, (await ofSize(MESSAGE_BYTES_MAX + 1)).code], [OK, RESOURCE_EXHAUSTED]);
+    same([(await ofSize(MESSAGE_BYTES_MAX)).code, (await ofSize(MESSAGE_BYTES_MAX + 1)).code], [OK, INVALID_ARGUMENT]);
     same((await say(echo, {})).code, OK);
   },
 

@@ -5,7 +5,7 @@ const zlib = require('zlib');
 const { assert, range, sleep, until } = require('../check');
 const { HOUR_MS, MESSAGE_BYTES_MAX, echoMethods, grpc } = require('./server');
 
-const { OK, INVALID_ARGUMENT, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE } = grpc.status;
+const { OK, INVALID_ARGUMENT, DEADLINE_EXCEEDED, ABORTED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE } = grpc.status;
 const { requestSerialize: encode, responseDeserialize: decode } = echoMethods.Say;
 const same = assert.deepStrictEqual;
 
@@ -154,7 +154,7 @@ const checks = {
   'a message over the limit is refused before it is sent': async ({ session }) => {
     const link = session(), stream = open(link, 'Say');
     stream.write(prefix(MESSAGE_BYTES_MAX + 1));
-    same((await answer(stream)).code, RESOURCE_EXHAUSTED);
+    same((await answer(stream)).code, INVALID_ARGUMENT);
     same((await call(link, 'Say', message({}))).code, OK);
   },
 

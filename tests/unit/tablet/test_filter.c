@@ -333,9 +333,9 @@ Test(filter, no_match_takes_seconds)
     for (int i = 0; i < 40; i++)
         keys[i] = regex(CASE(ROW_KEY_REGEX_FILTER), costly);
     cr_assert_eq(verdict_on(value, 1, 100 << 10), BASE_OK);
-    cr_assert_eq(verdict_on(value, 1, 1 << 20), BASE_RESOURCE_EXHAUSTED);
+    cr_assert_eq(verdict_on(value, 1, 1 << 20), BASE_FAILED_PRECONDITION);
     cr_assert_eq(verdict_on(regex(CASE(VALUE_REGEX_FILTER), "x.*foo.*"), 1, 100 << 20), BASE_OK);
-    cr_assert_eq(verdict_on(list(CASE(CHAIN), 40, keys), 4096, 1), BASE_RESOURCE_EXHAUSTED);
+    cr_assert_eq(verdict_on(list(CASE(CHAIN), 40, keys), 4096, 1), BASE_FAILED_PRECONDITION);
     base_arena_free(&arena);
 }
 

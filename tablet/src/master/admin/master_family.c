@@ -140,7 +140,7 @@ struct base_status tab_add_family(Strata__Tablet__V1__TableMeta *table, struct b
                                 BASE_FMT(name));
     BASE_TRY(tab_check_not_key_field(table, name));
     if (table->n_families == TAB_FAMILIES_MAX)
-        return base_status_make(BASE_RESOURCE_EXHAUSTED, "a table has at most %d column families",
+        return base_status_make(BASE_FAILED_PRECONDITION, "a table has at most %d column families",
                                 TAB_FAMILIES_MAX);
     Strata__Tablet__V1__FamilyMeta **list =
         BASE_NEW_ARRAY(arena, Strata__Tablet__V1__FamilyMeta *, table->n_families + 1);

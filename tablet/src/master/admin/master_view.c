@@ -110,7 +110,7 @@ static struct base_status complete(struct change *change, table_meta *table, siz
     for (size_t i = 0; i < table->n_views; i++)
         bytes += ch_proto_size(&table->views[i]->base);
     if (table->n_views > VIEWS_MAX || bytes > VIEWS_BYTES_MAX)
-        return base_status_make(BASE_RESOURCE_EXHAUSTED,
+        return base_status_make(BASE_FAILED_PRECONDITION,
                                 "a table has at most %d authorized views, of %d KiB together",
                                 VIEWS_MAX, VIEWS_BYTES_MAX >> 10);
     table->version++;

@@ -50,13 +50,18 @@ static struct base_status count_memory(struct execution *run)
     server->query_bytes += run->bytes - before;
     if (row > ROW_BYTES_MAX)
         return base_status_make(
-            BASE_RESOURCE_EXHAUSTED,
+            BASE_INVALID_ARGUMENT,
             "The query reads more than %d MiB of one row. Select fewer columns or versions",
             ROW_BYTES_MAX >> 20);
-    if (run->bytes > before && run->bytes > SMALL_QUERY_BYTES &&
-        server->query_bytes > server->config->query_bytes)
-        return busy("The server's memory for queries is full");
-    return BASE_STATUS_OK;
+    if (run->bytes <= before || run->bytes <= SMALL_QUERY_BYTES ||
+        server->query_bytes <= server->config->query_bytes)
+        return BASE_STATUS_OK;
+    if (run->bytes > server->config->query_bytes)
+        return base_status_make(BASE_INVALID_ARGUMENT,
+                                "The query needs more memory than the server has for all queries. "
+                                "Select less, or ask an administrator to raise the setting "
+                                "query-bytes");
+    return busy("The server's memory for queries is full");
 }
 
 static CH_WAITS struct base_status breathe(struct execution *run)
@@ -160,6 +165,8 @@ static struct base_status end(struct execution *run, struct base_status status)
     struct sql_summary summary = sql_summary(run->query);
     summary.shape = base_bytes_dup(ch_call_arena(run->call), summary.shape);
     struct base_status own = sql_close(run->query);
+    if (own.code == BASE_RESOURCE_EXHAUSTED) /* the limits of one query do not depend on the load */
+        own.code = BASE_INVALID_ARGUMENT;
     enum base_code code = base_failed(own) ? own.code : status.code;
     if (run->executes || code != BASE_OK)
         record(run, summary, code);

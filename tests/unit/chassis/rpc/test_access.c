@@ -443,7 +443,7 @@ RPC_TEST_FRONT(a_caller_without_a_key_may_send_little)
     guarded_serve(t, NULL);
     OK(ch_client_call(t->client, check, &request, NULL, &t->arena, &reply));
     bloat(&request.base, 10000, &t->arena);
-    FAILS(BASE_RESOURCE_EXHAUSTED,
+    FAILS(BASE_INVALID_ARGUMENT,
           ch_client_call(t->client, check, &request, NULL, &t->arena, &reply));
 }
 

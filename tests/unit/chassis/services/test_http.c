@@ -177,7 +177,7 @@ static CH_WAITS void refusals(struct session *session)
     answers(session,
             "POST /p HTTP/1.1\r\nHost: h\r\nContent-Length: 100001\r\nContent-Type: "
             "application/x-protobuf\r\nConnection: close\r\n\r\n",
-            "\r\n\r\n\x08\x08\x12\x19the request is too large");
+            "\r\n\r\n\x08\x03\x12\x19the request is too large");
     answers(session,
             "POST /p HTTP/1.1\r\nHost: h\r\nContent-Encoding: br\r\nContent-Length: "
             "1\r\nConnection: close\r\n\r\nx",
