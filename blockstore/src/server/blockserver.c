@@ -4,9 +4,11 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/codec.h"
 #include "blockserver_int.h"
+#include "chassis/reservation.h"
 
 static BLK_PB(ReplicaInfo) *
     info_message(struct blk__blockserver *self, struct base_arena *arena, uint64_t block)
@@ -91,9 +93,20 @@ static CH_WAITS BASE_MUST_CHECK struct base_status read_range(struct blk__blocks
     return status;
 }
 
-static CH_WAITS BASE_MUST_CHECK struct base_status serve_read(void *self, struct ch_call *call,
-                                                              const void *request, void **reply)
+static CH_WAITS BASE_MUST_CHECK struct base_status reserve(size_t bytes)
 {
+    enum { COPIES = 3 }; /* what is read, the encoded reply, and the transport's buffer */
+    bytes = MIN(bytes, BLK_MESSAGE_BYTES); /* a larger read is refused */
+    ch_reservation_begin(
+        (struct ch_reservation_terms){ .grant_bytes = COPIES * bytes, .reads = 1 });
+    return ch_reservation_take(bytes) ? BASE_STATUS_OK : ch_reservation_wait(CH_NEVER);
+}
+
+static CH_WAITS BASE_MUST_CHECK struct base_status serve_read(void *self, struct ch_call *call,
+                                                              const void *message, void **reply)
+{
+    const BLK_PB(ReadRequest) *request = message;
+    BASE_TRY(reserve(request->length));
     BLK_PB(ReadReply) *out = BLK_NEW(ch_call_arena(call), ReadReply, read_reply);
     BASE_TRY(read_range(self, request, BLK_MESSAGE_BYTES, ch_call_arena(call), &out->data));
     out->crc = base_crc32c(0, out->data.data, out->data.len);
@@ -129,6 +142,10 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_read_batch(void *self,
     size_t count = batch.request->n_reads;
     if (count > BLK_BATCH_READS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "a batch of %zu reads", count);
+    size_t bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += batch.request->reads[i]->length;
+    BASE_TRY(reserve(bytes));
     batch.reply->data = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, count);
     batch.reply->n_data = count;
     ch_gather_many("read of a batch", count, read_next, &batch);

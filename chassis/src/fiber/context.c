@@ -7,9 +7,15 @@
 #include "chassis/usage.h"
 #include "loop.h"
 
+/* A context, and its private part. That part is not copied with the context. */
+struct whole {
+    struct ch_context context; /* first */
+    struct ch__reservation *reservation;
+};
+
 struct ch_context *ch_context_new(void)
 {
-    struct ch_context *context = base_calloc(1, sizeof(*context));
+    struct ch_context *context = base_calloc(1, sizeof(struct whole));
     context->deadline = CH_NEVER;
     context->criticality = CH_DEFAULT;
     context->refs = 1;
@@ -29,6 +35,16 @@ void ch_context_unref(struct ch_context *context)
     base_buf_free(&context->trace.spans);
     base_buf_free(&context->trace.shape);
     free(context);
+}
+
+struct ch__reservation *ch__context_reservation(const struct ch_context *context)
+{
+    return context ? ((const struct whole *)context)->reservation : nullptr;
+}
+
+void ch__context_set_reservation(struct ch_context *context, struct ch__reservation *reservation)
+{
+    ((struct whole *)context)->reservation = reservation;
 }
 
 struct ch_context *ch_context_current(void)

@@ -148,5 +148,8 @@ struct ch_context *ch_context_ref(struct ch_context *context);
 void ch_context_unref(struct ch_context *context);
 /* Replaces the running fiber's context (takes the reference given). */
 void ch_context_set(struct ch_context *context);
+/* The reservation of the context's call (rpc/reservation.h), or NULL. `context` may be NULL. */
+struct ch__reservation *ch__context_reservation(const struct ch_context *context);
+void ch__context_set_reservation(struct ch_context *context, struct ch__reservation *reservation);
 
 #endif

@@ -32,7 +32,8 @@ struct exchange {
     size_t held;                  /* of that budget */
     uint64_t owner; /* its client's address, because a body is read before its token is checked */
     size_t discarded;
-    int refusal; /* HTTP code to answer with instead of handling */
+    size_t handed_back; /* its part of server->handed_back */
+    int refusal;        /* HTTP code to answer with instead of handling */
     const char *refusal_text;
     bool cross_origin; /* from an allowed page of another site */
     char traceparent[56], peer[CH__PEER_TEXT_MAX];
@@ -115,6 +116,8 @@ static void body_hold(struct exchange *exchange, size_t bytes)
 /* Frees all but what MHD has taken. */
 static void let_go(struct exchange *exchange)
 {
+    __atomic_fetch_sub(&exchange->server->handed_back, exchange->handed_back, __ATOMIC_RELAXED);
+    exchange->handed_back = 0;
     base_buf_free(&exchange->body);
     base_buf_free(&exchange->reply.body);
     base_arena_free(&exchange->arena);
@@ -353,11 +356,21 @@ static void body_decode(struct exchange *exchange)
 
 /* ---- on the loop ---- */
 
+void ch__http_await_thread(struct ch_http_server *server)
+{
+    static const ch_time LOOK_EVERY = 2 * CH_MS;
+    while (__atomic_load_n(&server->handed_back, __ATOMIC_RELAXED) > server->replies.max &&
+           ch_sleep_until(server->env, ch_in(server->env, LOOK_EVERY)) == CH_TIMEOUT)
+        continue;
+}
+
 static void resume(struct exchange *exchange)
 {
     struct ch_http_server *server = exchange->server;
     struct MHD_Connection *connection = exchange->connection;
     exchange->phase = ANSWERED;
+    exchange->handed_back = exchange->arena.bytes + exchange->reply.body.len;
+    __atomic_fetch_add(&server->handed_back, exchange->handed_back, __ATOMIC_RELAXED);
     /* The exchange is MHD's once it is resumed. The count goes down only after that: http.c, 2. */
     MHD_resume_connection(connection);
     pthread_mutex_lock(&server->mutex);

@@ -33,6 +33,7 @@ struct ch_http_server {
     pthread_cond_t idle;
     bool stopping;
     bool no_keep_alive; /* atomic */
+    size_t handed_back; /* atomic: bytes of answered exchanges that MHD's thread has not seen yet */
     size_t suspended;   /* connections parked for the loop */
     size_t exchanges;   /* requests begun and not completed */
 };
@@ -43,7 +44,11 @@ struct base_status ch__http_adopt(struct ch_http_server *server, int fd) BASE_MU
 /* Each further reply closes its connection. */
 void ch__http_end_keep_alive(struct ch_http_server *server);
 
-/* ---- http_exchange.c: MHD's callbacks ---- */
+/* ---- http_exchange.c ---- */
+/* No budget counts a reply until MHD's thread has seen it, and that thread may be slower than the
+ * loop. So a handler with a large reply waits here, while it still has its memory reserved. */
+void ch__http_await_thread(struct ch_http_server *server) CH_WAITS;
+/* MHD's callbacks: */
 void *ch__http_begin(void *server, const char *uri, struct MHD_Connection *connection);
 enum MHD_Result ch__http_access(void *server, struct MHD_Connection *connection, const char *url,
                                 const char *method, const char *version, const char *data,

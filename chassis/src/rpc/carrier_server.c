@@ -22,6 +22,7 @@ struct ch__carrying {
     void (*on_cancel)(void *self);
     void *on_cancel_self;
     bool last;
+    bool sent; /* the reply has left, and `wire` is empty */
     struct ch_cond ended;
 };
 
@@ -72,9 +73,9 @@ static struct base_status receive(struct ch_tcall *call, struct base_buf *messag
     return BASE_STATUS_OK;
 }
 
-static void put_reply(struct ch_tcall *call, const struct base_bytes *message,
-                      const struct base_status *status, const struct ch_metadata *trailers,
-                      size_t trailer_count)
+static CH_WAITS void put_reply(struct ch_tcall *call, const struct base_bytes *message,
+                               const struct base_status *status, const struct ch_metadata *trailers,
+                               size_t trailer_count)
 {
     struct ch__carrying *self = carrying_of(call);
     Strata__Chassis__V1__CarriedReply reply = STRATA__CHASSIS__V1__CARRIED_REPLY__INIT;
@@ -86,6 +87,13 @@ static void put_reply(struct ch_tcall *call, const struct base_bytes *message,
     reply.n_trailers = trailer_count;
     reply.message = ch_data_of(message ? *message : BASE_BYTES_EMPTY);
     ch_proto_encode(&reply.base, &self->wire);
+    /* A large reply leaves while its call still has the memory reserved. */
+    self->sent = self->last || self->wire.len > CH__KEPT_BUF_BYTES;
+    if (!self->sent)
+        return;
+    struct ch_call *outer = self->outer;
+    base_status_drop(outer->transport->send(outer->tcall, base_buf_bytes(&self->wire)));
+    base_buf_free(&self->wire);
 }
 
 static void cancel(struct ch_tcall *call)
@@ -165,6 +173,14 @@ static struct base_status take_call(struct ch__carrying *self)
     return BASE_STATUS_OK;
 }
 
+static CH_WAITS struct base_status receive_next(struct ch__carrying *self, bool *end)
+{
+    const struct ch_call *outer = self->outer;
+    if (self->sent)
+        return outer->transport->recv(outer->tcall, &self->wire, end);
+    return ch__exchange(outer->transport, outer->tcall, &self->wire, end);
+}
+
 /* Serves the call in `wire`, and receives the next. *end: there is none. */
 static CH_WAITS struct base_status serve(struct ch__carrying *self, bool *end)
 {
@@ -176,12 +192,8 @@ static CH_WAITS struct base_status serve(struct ch__carrying *self, bool *end)
         ch_cond_wait_always(&self->ended);
     ch_timer_clear(&self->timer);
     base_arena_reset(&self->arena);
-    if (self->last)
-        base_status_drop(outer->transport->send(outer->tcall, base_buf_bytes(&self->wire)));
-    *end = self->last || outer->gone ||
-           base_status_drop(ch__exchange(outer->transport, outer->tcall, &self->wire, end)) !=
-               BASE_OK ||
-           *end;
+    *end =
+        self->last || outer->gone || base_status_drop(receive_next(self, end)) != BASE_OK || *end;
     ch_account_enter(NULL); /* only now, so that the call's tenant has paid for its reply */
     ch_context_set(NULL);
     return BASE_STATUS_OK;

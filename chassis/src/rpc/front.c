@@ -23,6 +23,7 @@
 #include "chassis/rights.h"
 #include "chassis/visit.h"
 #include "chassis/usage.h"
+#include "fiber/loop.h"
 #include "flood.h"
 #include "rpc_server_int.h"
 
@@ -59,7 +60,7 @@ void ch_server_reserve(struct ch_server *server, const char *resource)
 
 /* ---- parties ---- */
 
-static void over_share_count(struct ch_server *server)
+void ch__over_share_count(struct ch_server *server)
 {
     ch_count(ch_counter(server->env, "strata_rpc_server_over_share_total", "",
                         "Calls refused or ended because a project or an IP address had used up its "
@@ -103,7 +104,7 @@ static CH_WAITS struct base_status party_enter(struct ch_server *server, const c
     if (status.code != BASE_RESOURCE_EXHAUSTED)
         return status;
     base_status_free(&status);
-    over_share_count(server);
+    ch__over_share_count(server);
     return base_status_retry_in(
         base_status_make(BASE_RESOURCE_EXHAUSTED,
                          "%s uses its whole share of this server: send less at once", name),
@@ -263,7 +264,7 @@ struct unread {
 /* The client gets UNAVAILABLE. A refusal would be wrong, because the call may have written. */
 static void cut(struct ch_call *call)
 {
-    over_share_count(call->server);
+    ch__over_share_count(call->server);
     call->transport->cancel(call->tcall);
 }
 
@@ -285,7 +286,8 @@ struct base_status ch__front_send(struct ch_call *call, struct base_buf *message
     struct ch__budget *replies = &call->server->replies;
     uint64_t owner = ch__party_owner(call->party);
     size_t held = 0;
-    if (!ch__budget_has_room(replies, owner)) {
+    /* A call with a grant has the memory. It waits for its client, and others wait for it. */
+    if (call->reservation.state != CH__RESERVED_GRANT && !ch__budget_has_room(replies, owner)) {
         cut(call);
         base_buf_free(message);
         return base_status_make(BASE_CANCELLED, "clients have not read %zu MiB of replies",
@@ -317,6 +319,8 @@ struct base_status ch_visit_begin(struct ch_server *server, const struct ch_http
         status = ch_admission_enter(&server->admission, CH_DEFAULT, CH_NEVER);
     if (!base_failed(status)) {
         ch__party_hold(server, visit->party, 0, visit->bytes);
+        ch__reservation_attach(BASE_NEW(request->arena, struct ch__reservation),
+                               &server->read_memory, nullptr);
         ch_loop_await_turn(server->env->loop);
         return status;
     }
@@ -348,6 +352,9 @@ struct base_status ch_visit_outcome(const struct ch_visit *visit, struct base_st
 
 void ch_visit_end(struct ch_visit *visit)
 {
+    struct ch__reservation *reservation = ch__context_reservation(ch_context_current());
+    if (reservation)
+        ch__reservation_detach(reservation);
     ch__key_watch_stop(visit->key_watch);
     ch__party_hold(visit->server, visit->party, visit->bytes, 0);
     ch_admission_leave(&visit->server->admission);

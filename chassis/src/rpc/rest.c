@@ -251,6 +251,8 @@ void ch_rest_serve(struct ch_server *server, const struct ch_rest_api *api, void
                                              request->method, request->path);
         ch_usage_add(CH_BYTES_RECEIVED, (int64_t)request->body.len);
         ch_usage_add(CH_BYTES_SENT, (int64_t)reply->body.len);
+        if (server->http && reply->body.len > CH__HTTP_SMALL_BODY)
+            ch__http_await_thread(server->http);
         ch_visit_end(&visit);
     }
     if (base_failed(status))

@@ -78,6 +78,7 @@ static void call_free(struct ch_call *call)
         ch_wait_end(server->stopper, CH_OK);
     ch__party_hold(server, call->party, call->held_bytes, 0);
     ch__front_leave(call);
+    ch__reservation_detach(&call->reservation);
     if (BASE_ASAN || server->pooled >= CH__POOLED_SERVER_CALLS_MAX) {
         call_memory_free(call);
         return;
@@ -326,10 +327,12 @@ struct base_status ch_call_send_encoded(struct ch_call *call, struct base_buf *m
     BASE_TRY(send_held(call));
     reply_begin(call);
     call->sending = true;
+    ch__reservation_sending(&call->reservation, len);
     struct base_status status =
         CH_TRACE_WAIT("the caller to take the answer", counts_as_unread(call, message)
                                                            ? ch__front_send(call, message)
                                                            : ch__call_transmit(call, message));
+    ch__reservation_sending(&call->reservation, 0);
     call->sending = false;
     if (!base_failed(status) && call->endpoint->sent)
         ch_count(call->endpoint->sent, 1);
@@ -500,6 +503,8 @@ static CH_WAITS void send_reply(struct ch_call *call, struct base_status *status
         trace_end(call, status->code);
     if (call->front && call->arena.bytes > CH__KEPT_BUF_BYTES)
         arena_shrink(call);
+    /* A caller that takes nothing holds up even a status without a message. */
+    ch__reservation_sending(&call->reservation, message.len + 1);
     if (call->holding && counts_as_unread(call, &call->out))
         send_ahead(call);
     call->transport->reply(call->tcall, call->holding ? &message : NULL, status, call->trailers,
@@ -593,6 +598,7 @@ static void call_main(void *arg)
     }
     void *reply = NULL;
     ch_context_set(context_of(call, endpoint));
+    ch__reservation_attach(&call->reservation, &server->read_memory, call);
     endpoint->in_flight->value++;
     struct base_status status = run_admitted(call, &reply);
     ch__call_handled(call, status, reply);

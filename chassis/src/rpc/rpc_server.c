@@ -49,6 +49,7 @@ struct base_status ch_server_new(struct ch_env *env, const struct ch_server_opti
     ch_gate_init(&server->gate, env, "rpc calls");
     server->requests.max = ch__budget_max(env, CH__BUDGET_REQUESTS);
     server->replies.max = ch__budget_max(env, CH__BUDGET_REPLIES);
+    ch__read_memory_init(&server->read_memory, env);
     ch_admission_init(&server->admission, env,
                       options->calls_max ? options->calls_max : CALLS_MAX_DEFAULT,
                       MIN(server->requests.max / 2, CH__HELD_BYTES_MAX));
@@ -290,6 +291,7 @@ void ch__server_halt(struct ch_server *server, ch_time deadline)
     ch_gate_join_always(&server->gate);
     ch__park_stop(server);
     ch_timer_clear(&server->pressure.timer);
+    ch_timer_clear(&server->read_memory.timer);
     ch_timer_clear(&server->required.timer);
     ch__server_close_listeners(server);
     ch__access_stop(server);

@@ -9,6 +9,7 @@
 #include "chassis/trace.h"
 #include "env/budget.h"
 #include "real/credentials.h"
+#include "reservation.h"
 
 enum {
     CH__TRAILERS_MAX = 16,
@@ -116,6 +117,7 @@ struct ch_server {
     size_t pooled;
     struct ch_admission admission;
     struct ch__budget requests, replies; /* by project: front.c */
+    struct ch__read_memory read_memory;
     struct ch__pressure pressure;
     struct ch__party *parties; /* of the front door, by name */
     uint64_t last_project;     /* the owner of the last call there */
@@ -149,6 +151,7 @@ struct ch_call {
     struct ch__party *party; /* in whose share it runs; NULL: in none */
     bool stranger;           /* counted in server->strangers */
     struct ch__key_watch key_watch;
+    struct ch__reservation reservation;
     struct ch__endpoint *endpoint;
     struct ch_call *next, *prev; /* live list; next links the pool */
     struct ch_fiber *fiber;      /* its own, while it runs */
@@ -237,6 +240,8 @@ struct base_status ch__front_allows(const struct ch_server *server, const struct
                                     const ProtobufCMessage *request) BASE_MUST_CHECK;
 /* Whether a message of `len` bytes may be decoded. Also for a stranger at the inner door. */
 struct base_status ch__front_room(const struct ch_call *call, size_t len) BASE_MUST_CHECK;
+/* Counts a call that is refused or cut, because its caller has used up its share. */
+void ch__over_share_count(struct ch_server *server);
 /* In budgets; 0: the caller has no project. */
 uint64_t ch__party_owner(const struct ch__party *party);
 /* ch_admission_hold, for the server and the party (or NULL). */

@@ -14,6 +14,7 @@
 #include "chassis/handoff.h"
 #include "chassis/leave.h"
 #include "chassis/net.h"
+#include "chassis/sim.h"
 #include "real/doors.h"
 #include "rpc/rpc_server_int.h"
 #include "sampler.h"
@@ -334,6 +335,8 @@ static struct base_status server_make(struct ch__service *service)
             ch_naming_set_zones(service->naming, common->cell, common->zones);
     }
     BASE_TRY(ch_server_new(service->env, &options, &service->server));
+    service->server->read_memory.allowance_max =
+        ch_sim_threshold(service->env, "rpc bytes of an allowance", 256, SIZE_MAX);
     if (!common->client_keys)
         return BASE_STATUS_OK;
     if (!service->naming)

@@ -4,6 +4,7 @@
 
 #include "chassis/fault.h"
 #include "chassis/memory.h"
+#include "chassis/reservation.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "entity/rows.h"
@@ -46,28 +47,126 @@ void qry_memory_release(struct qry_request *request)
     request->memory = 0;
 }
 
+void qry_reservation_begin(bool writes)
+{
+    ch_reservation_begin((struct ch_reservation_terms){
+        .grant_bytes = QRY_GRANT_BYTES, .reads = 1, .writes = writes });
+}
+
+/* A read that has turned out large. */
+struct large_read {
+    struct qry_request *request;
+    uint64_t timestamp;
+    const struct txn_key *keys;
+    struct txn_value *values;
+    size_t count;
+    qry_trim_fn *trim;
+    void *self;
+    struct base_arena *arena;
+    /* No value before this index is unread. */
+    size_t first;
+    /* The next portion asks for at most so many keys. */
+    size_t keys_max;
+    /* The bytes of the values so far. */
+    size_t kept;
+};
+
+/* Reads some of the unread values into `scratch`, and copies what is to be kept of them. */
+static CH_WAITS struct base_status read_portion(struct large_read *read, struct base_arena *scratch)
+{
+    enum { PORTION_BYTES = 3 << 20, KEYS_MIN = 64 };
+    struct qry_request *request = read->request;
+    struct txn_key *keys = BASE_NEW_ARRAY(scratch, struct txn_key, read->keys_max);
+    struct txn_value *values = BASE_NEW_ARRAY(scratch, struct txn_value, read->keys_max);
+    size_t *places = BASE_NEW_ARRAY(scratch, size_t, read->keys_max);
+    size_t asked = 0, got = 0;
+    for (size_t i = read->first; i < read->count && asked < read->keys_max; i++) {
+        if (!read->values[i].unread)
+            continue;
+        keys[asked] = read->keys[i];
+        places[asked++] = i;
+    }
+    BASE_TRY(txn_get_some(request->server->txn, request->database, read->timestamp, keys, asked,
+                          PORTION_BYTES, request->deadline, scratch, values, nullptr));
+    for (size_t i = 0; i < asked; i++) {
+        if (values[i].unread)
+            continue;
+        struct base_bytes kept =
+            read->trim ? read->trim(read->self, places[i], &values[i]) : values[i].value;
+        read->values[places[i]] = values[i];
+        read->values[places[i]].value = base_bytes_dup(read->arena, kept);
+        read->kept += kept.len;
+        got++;
+        ch_yield_if_long();
+    }
+    BASE_ASSERT(got > 0);
+    /* Keys that stay unread cost the txlayer work too. */
+    read->keys_max = MAX(2 * got, KEYS_MIN);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status read_rest(struct large_read *read)
+{
+    struct base_arena scratch = { 0 };
+    struct base_status status = BASE_STATUS_OK;
+    while (read->first < read->count && !base_failed(status)) {
+        if (!read->values[read->first].unread) {
+            read->first++;
+            continue;
+        }
+        status = read_portion(read, &scratch);
+        base_arena_reset(&scratch);
+        if (!base_failed(status) && read->kept > QRY_GET_BYTES_MAX)
+            status = BAD("The commit needs more than %d MiB of the entities that it changes: send "
+                         "fewer mutations at once.",
+                         QRY_GET_BYTES_MAX >> 20);
+        if (!base_failed(status))
+            status = qry_memory_count(read->request, read->arena->bytes);
+    }
+    base_arena_free(&scratch);
+    return status;
+}
+
+struct base_status qry_get_trimmed(struct qry_request *request, uint64_t timestamp,
+                                   const struct txn_key *keys, size_t count, qry_trim_fn *trim,
+                                   void *self, struct base_arena *arena, struct txn_value *values,
+                                   uint64_t *read_at)
+{
+    struct qry_server *server = request->server;
+    BASE_TRY(txn_get_some(server->txn, request->database, timestamp, keys, count, QRY_COMMIT_SMALL,
+                          request->deadline, arena, values, read_at));
+    BASE_TRY(qry_memory_count(request, arena->bytes));
+    struct large_read read = { .request = request,
+                               .timestamp = *read_at,
+                               .keys = keys,
+                               .values = values,
+                               .count = count,
+                               .trim = trim,
+                               .self = self,
+                               .arena = arena };
+    for (size_t i = 0; i < count; i++) {
+        read.keys_max += values[i].unread;
+        read.kept += values[i].value.len;
+    }
+    if (read.keys_max == 0)
+        return BASE_STATUS_OK;
+    /* Calls that have their grant wait for the turn, so the turn's holder must have its own. */
+    BASE_TRY(ch_reservation_wait(request->deadline));
+    BASE_TRY(
+        ch_outcome_status(CH_TRACE_WAIT("other large reads",
+                                        ch_sem_acquire(&server->large_reads, 1, request->deadline)),
+                          "wait for other large reads"));
+    struct base_status status = read_rest(&read);
+    ch_sem_release(&server->large_reads, 1);
+    return status;
+}
+
 struct base_status qry_get_all(struct qry_request *request, uint64_t timestamp,
                                const struct txn_key *keys, size_t count, struct base_arena *arena,
                                struct txn_value *values, uint64_t *read_at)
 {
-    struct qry_server *server = request->server;
-    bool large = false;
-    BASE_TRY(txn_get_some(server->txn, request->database, timestamp, keys, count, QRY_COMMIT_SMALL,
-                          request->deadline, arena, values, read_at));
-    for (size_t i = 0; i < count; i++)
-        large = large || values[i].unread;
-    if (large) {
-        BASE_TRY(qry_memory_count(request, arena->bytes));
-        BASE_TRY(ch_outcome_status(
-            CH_TRACE_WAIT("other large reads",
-                          ch_sem_acquire(&server->large_reads, 1, request->deadline)),
-            "wait for other large reads"));
-        struct base_status status = txn_get(server->txn, request->database, timestamp, keys, count,
-                                            request->deadline, arena, values, read_at);
-        ch_sem_release(&server->large_reads, 1);
-        BASE_TRY(status);
-    }
-    return qry_memory_count(request, arena->bytes);
+    return qry_get_trimmed(request, timestamp, keys, count, nullptr, nullptr, arena, values,
+                           read_at);
 }
 
 struct txn_key qry_row_of(struct base_arena *arena, const qry_key *key)

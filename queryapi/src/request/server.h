@@ -24,7 +24,9 @@ enum {
     QRY_COMMIT_MEMORY_MAX = 512 << 20, /* a commit that needs more is refused (change.h) */
     QRY_MEMORY_MAX = 640 << 20,        /* of all that call qry_memory_count */
     QRY_MEMORY_PARTS = 4,              /* they get at most a fourth of the task's memory */
-    QRY_LARGE_READS = 4,               /* of qry_get_all at once, each of up to TXN_GET_MAX */
+    QRY_LARGE_READS = 4,               /* of qry_get_all at once */
+    QRY_GET_BYTES_MAX = 64 << 20,      /* of the values that each of those returns */
+    QRY_GRANT_BYTES = 8 << 20,         /* for a large read: a lookup's 3 MiB, and their copies */
     QRY_ADMITTED_MAX = 1024,
     QRY_KINDS_REMEMBERED = 4096,
 };
@@ -122,11 +124,23 @@ static inline struct qry_database qry_database_of(const struct qry_request *requ
  */
 struct base_status qry_memory_count(struct qry_request *request, size_t bytes) BASE_MUST_CHECK;
 void qry_memory_release(struct qry_request *request);
-/* Like txn_get, and counts the arena's memory afterwards. Reads that turn out large take turns. */
+/* From here on, what the running call reads from the txlayer counts against its reservation
+ * (chassis/reservation.h). The call holds nothing that it has read before. */
+void qry_reservation_begin(bool writes);
+/* Like txn_get, and counts the arena's memory. Reads that turn out large take turns.
+ * INVALID_ARGUMENT: the values have more than QRY_GET_BYTES_MAX. */
 struct base_status qry_get_all(struct qry_request *request, uint64_t timestamp,
                                const struct txn_key *keys, size_t count, struct base_arena *arena,
                                struct txn_value *values,
                                uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
+/* Returns the bytes to keep in place of the value of keys[index]. They are copied at once. */
+typedef struct base_bytes qry_trim_fn(void *self, size_t index, const struct txn_value *value);
+/* The same, but the values beyond the first QRY_COMMIT_SMALL pass through `trim`, unless that is
+ * NULL. Only what it keeps of them counts. */
+struct base_status qry_get_trimmed(struct qry_request *request, uint64_t timestamp,
+                                   const struct txn_key *keys, size_t count, qry_trim_fn *trim,
+                                   void *self, struct base_arena *arena, struct txn_value *values,
+                                   uint64_t *read_at) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- the methods. Requests are changed in place (completed); replies live in the arena. ---- */
 typedef Google__Datastore__V1__LookupRequest qry_lookup_request;

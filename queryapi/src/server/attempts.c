@@ -3,6 +3,7 @@
 
 #include "build/backfill.h"
 #include "chassis/metrics.h"
+#include "chassis/reservation.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"
 #include "outcome.h"
@@ -129,8 +130,7 @@ static CH_WAITS struct base_status read_old(struct qry_committing *c, bool *outd
     c->locked_at = 0;
     list_keys(c);
     struct base_status status =
-        qry_get_all(request, c->happened_at ? c->happened_at - 1 : timestamp, c->keys, c->key_count,
-                    request->arena, c->values, &c->read_at);
+        qry_old_rows_read(c, c->happened_at ? c->happened_at - 1 : timestamp);
     if (!base_failed(status))
         status = take_old(c, outdated);
     if (first)
@@ -326,6 +326,8 @@ static void keep_rows(struct qry_committing *c)
     for (size_t i = 0; i < c->changes.count && is_small(c); i++) {
         const struct qry_change *change = &c->changes.items[i];
         const struct txn_value written = { change->entity != NULL, change->value, c->committed_at };
+        if (!change->changed && change->trimmed) /* a guess must be the whole row */
+            continue;
         qry_guesses_keep(&request->server->guesses, request->database, change->row.key,
                          change->changed ? &written : &c->values[i]);
     }
@@ -395,7 +397,9 @@ static CH_WAITS outcome_t wait_out_delay(struct qry_committing *c)
         return QRY_TRY_FINAL;
     qry_changes_undo(c->request, &c->changes, c->in, c->start);
     c->write_count = 0;
+    ch_reservation_end();
     enum ch_outcome waited = CH_TRACE_WAIT("memory for commits", ch_sleep_until(env, wake));
+    qry_reservation_begin(true);
     struct base_status status = qry_attempts_prepare(c);
     if (!base_failed(status) && waited == CH_CANCELLED)
         status = ch_outcome_status(waited, "wait for memory");

@@ -46,6 +46,10 @@ struct qry_committing {
 struct base_status qry_attempts_prepare(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
 /* Runs steps (steps.h) until the outcome is final. */
 struct base_status qry_attempt_all(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
+/* old_rows.c: fills c->values and c->read_at. A large entity may come without its unindexed values,
+ * if the commit has no use for them. */
+struct base_status qry_old_rows_read(struct qry_committing *c,
+                                     uint64_t timestamp) CH_WAITS BASE_MUST_CHECK;
 /* writes.c: applies the mutations to the old entities, and fills c->writes. */
 struct base_status qry_writes_make(struct qry_committing *c) CH_WAITS BASE_MUST_CHECK;
 

@@ -22,6 +22,8 @@ struct qry_change {
     struct txn_key row;
     qry_key *key;
     struct qry_stored old;
+    /* The bytes of unindexed values that `old` and `old_entity` lack (old_rows.c). */
+    size_t trimmed;
     qry_entity *old_entity; /* decoded when old.found */
     qry_entity *entity;     /* after the mutations so far; NULL: there is none */
     uint64_t created;       /* 0: by this commit */

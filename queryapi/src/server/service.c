@@ -191,6 +191,8 @@ static CH_WAITS struct base_status run(struct qry_server *server, const struct q
     if (database.len > 0 && method->run != qry_database_delete &&
         ch_role_needed(qry_method_of(method), message) > CH_READER)
         BASE_TRY(qry_database_admit(&request));
+    if (datastore && method->run != qry_allocate_ids) /* that one reads under a mutex */
+        qry_reservation_begin(method->run == qry_commit);
     if (method->run == qry_run_query && qry_asks_for_walk(message))
         return qry_run_walk(&request, message, reply);
     return method->run(&request, message, reply);

@@ -19,10 +19,10 @@ static void reserve_writes(struct qry_committing *c, size_t more)
     c->writes = writes;
 }
 
-static int64_t bytes_of(struct base_bytes key, struct base_bytes value,
-                        const struct qry_entries *entries, unsigned extras)
+static int64_t bytes_of(struct base_bytes key, size_t value_len, const struct qry_entries *entries,
+                        unsigned extras)
 {
-    size_t bytes = key.len + value.len;
+    size_t bytes = key.len + value_len;
     for (size_t i = 0; i < entries->count; i++)
         if (!(entries->items[i].unsure & ~extras) && !entries->items[i].outdated)
             bytes += entries->items[i].key.len + entries->items[i].value.len;
@@ -75,7 +75,7 @@ static CH_WAITS struct base_status add_writes(struct qry_committing *c, struct q
         struct txn_value as = { .found = true, .value = row.value };
         struct qry_stored stored;
         BASE_TRY(qry_stored_decode(&as, &stored));
-        if (change->old.found && change->created &&
+        if (change->old.found && change->created && !change->trimmed &&
             base_bytes_eq(stored.entity, change->old.entity))
             return BASE_STATUS_OK; /* as it is already */
     }
@@ -90,12 +90,12 @@ static CH_WAITS struct base_status add_writes(struct qry_committing *c, struct q
     }
     if (change->old_entity)
         BASE_TRY(old_entries(c, change->old_entity, &old));
-    struct base_bytes old_value = c->values[change - c->changes.items].value;
-    int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value, &new, extras) : 0;
-    int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_value, &old, extras) : 0;
-    int64_t limited = bytes_of(row.key.key, row.value, &new, QRY_USERS);
+    size_t old_len = c->values[change - c->changes.items].value.len + change->trimmed;
+    int64_t new_bytes = change->entity ? bytes_of(row.key.key, row.value.len, &new, extras) : 0;
+    int64_t old_bytes = change->old.found ? bytes_of(row.key.key, old_len, &old, extras) : 0;
+    int64_t limited = bytes_of(row.key.key, row.value.len, &new, QRY_USERS);
     if (limited > QRY_ROWS_BYTES_MAX &&
-        limited > bytes_of(row.key.key, old_value, &old, extras & ~QRY_INNER_KEYS))
+        limited > bytes_of(row.key.key, old_len, &old, extras & ~QRY_INNER_KEYS))
         return qry_too_heavy(change->key, arena);
     c->grown += new_bytes - old_bytes;
     reserve_writes(c, old.count + new.count + 1);

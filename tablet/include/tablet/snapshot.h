@@ -28,6 +28,10 @@ struct tab_snapshot_read {
      * within one prefix skip history files. A row that is asked for by its key comes without them
      * only if it has other cells. */
     int64_t tombstones_from_us;
+    /* Not 0: the caller has reserved memory for only so many bytes (chassis/reservation.h), and
+     * wants no wait. tab_snapshot_rows may then fail with RESOURCE_EXHAUSTED, and tab_snapshot_run
+     * return false, if a page has more bytes, or more than its server can take at once. */
+    size_t small_bytes;
 };
 struct base_status tab_snapshot_rows(struct tab_client *client,
                                      const struct tab_snapshot_read *read, ch_time deadline,

@@ -92,6 +92,7 @@ static page_read page_read_of(const struct tab_snapshot_read *read)
     op.before_us = read->before_us;
     op.bytes_max = read->bytes ? MIN(read->bytes, most) : most;
     op.bulk = read->bulk;
+    op.small_bytes = read->small_bytes;
     op.tombstones_from_us = read->tombstones_from_us;
     if (!read->key_count) {
         op.start = ch_data_of(read->start);
@@ -102,10 +103,28 @@ static page_read page_read_of(const struct tab_snapshot_read *read)
     return op;
 }
 
-/* Asks the owner of the page's first row. NULL: the page was not served. */
+/* If the caller has memory for any page, a large one is asked for again, and then waits for the
+ * server's memory. It goes alone, so that no small read waits with it. */
+static CH_WAITS enum base_code ask(struct tab_page_server *server, page_read *op,
+                                   struct ch_combined *call)
+{
+    bool any_size = !op->small_bytes;
+    if (any_size)
+        op->small_bytes = UINT32_MAX;
+    enum base_code code = base_status_drop(ch_combine(&server->combiner, call));
+    const page_t *page = code == BASE_OK ? call->result : nullptr;
+    if (!any_size || !page || !page->too_large)
+        return code;
+    op->small_bytes = 0;
+    op->large = call->apart = true;
+    return base_status_drop(ch_combine(&server->combiner, call));
+}
+
+/* Asks the owner of the page's first row. NULL: the page was not served. *too_large is set if the
+ * read's `small_bytes` are the reason. */
 static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
                                     struct base_bytes first, ch_time deadline,
-                                    struct base_arena *arena)
+                                    struct base_arena *arena, bool *too_large)
 {
     char address[TAB_ADDRESS_BYTES];
     if (!tab_owners_find(client->owners, ch_bytes_of(op->table_name), first, address))
@@ -119,8 +138,10 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
                                 .deadline = ch_context_deadline(deadline),
                                 .apart = op->bulk,
                                 .arena = arena };
-    enum base_code code = base_status_drop(ch_combine(&server->combiner, &call));
+    enum base_code code = ask(server, op, &call);
     const page_t *page = code == BASE_OK ? call.result : NULL;
+    if (page && page->too_large)
+        *too_large = true;
     if (page && page->served &&
         (op->run ? page->run : tab_packed_is_well_formed(ch_bytes_of(page->rows))))
         return page;
@@ -139,7 +160,7 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
 /* Shrinks `rest` as it hands out rows. False: pages did not serve all of it. */
 static CH_WAITS bool range_by_pages(struct tab_client *client, struct tab_snapshot_read *rest,
                                     struct base_buf *edge, ch_time deadline, tab_row_fn *fn,
-                                    void *self)
+                                    void *self, bool *too_large)
 {
     struct base_arena arena = { 0 };
     struct tab_unpacker from = { 0 };
@@ -148,7 +169,7 @@ static CH_WAITS bool range_by_pages(struct tab_client *client, struct tab_snapsh
         base_arena_reset(&arena);
         page_read op = page_read_of(rest);
         struct base_bytes first = rest->reversed ? tab_key_before(&arena, rest->end) : rest->start;
-        const page_t *page = fetch(client, &op, first, deadline, &arena);
+        const page_t *page = fetch(client, &op, first, deadline, &arena, too_large);
         if (!page)
             break;
         from.rows = ch_bytes_of(page->rows);
@@ -174,7 +195,9 @@ struct base_status tab_snapshot_count(struct tab_client *client,
     page_read op = page_read_of(read);
     op.count = true;
     op.value_min = ch_data_of(value_min);
-    const page_t *page = fetch(client, &op, read->start, deadline, arena);
+    op.small_bytes = 0; /* a count has no rows */
+    bool too_large = false;
+    const page_t *page = fetch(client, &op, read->start, deadline, arena, &too_large);
     if (!page)
         return tab_plain_count(client, read, value_min, deadline, arena, count);
     *count = (struct tab_count){ page->cells, ch_bytes_of(page->next) };
@@ -193,7 +216,8 @@ bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read 
     op.value_skip = wanted->value_skip;
     op.no_timestamps = wanted->no_timestamps;
     op.skipped_max = wanted->skipped_max;
-    const page_t *page = fetch(client, &op, read->start, deadline, arena);
+    bool too_large = false;
+    const page_t *page = fetch(client, &op, read->start, deadline, arena, &too_large);
     if (page)
         *run = (struct tab_run){ ch_bytes_of(page->rows), page->cells, page->skipped,
                                  ch_bytes_of(page->next) };
@@ -212,7 +236,7 @@ struct source {
     struct base_arena arena;
     size_t covered; /* of those keys, by the page */
     struct tab_unpacker from;
-    bool has_row, failed;
+    bool has_row, failed, too_large;
 };
 
 static void fill_source(void *arg)
@@ -227,8 +251,8 @@ static void fill_source(void *arg)
     op.keys = ch_data_of(base_buf_bytes(&packed));
     op.bytes_max = op.bytes_max / source->sources + 1;
     base_arena_reset(&source->arena);
-    const page_t *page =
-        fetch(source->client, &op, keys[source->keys.indexes[0]], source->deadline, &source->arena);
+    const page_t *page = fetch(source->client, &op, keys[source->keys.indexes[0]], source->deadline,
+                               &source->arena, &source->too_large);
     base_buf_free(&packed);
     source->failed = !page || !page->keys_read;
     if (source->failed)
@@ -262,7 +286,7 @@ static CH_WAITS size_t merge_sources(const struct tab_snapshot_read *read, struc
 
 /* As range_by_pages. */
 static CH_WAITS bool keys_by_pages(struct tab_client *client, struct tab_snapshot_read *rest,
-                                   ch_time deadline, tab_row_fn *fn, void *self)
+                                   ch_time deadline, tab_row_fn *fn, void *self, bool *too_large)
 {
     struct base_arena arena = { 0 };
     struct tab_shares shares =
@@ -273,6 +297,7 @@ static CH_WAITS bool keys_by_pages(struct tab_client *client, struct tab_snapsho
     ch_gather_each("tablet pages", fill_source, sources, shares.count, sizeof(*sources));
     size_t done = merge_sources(rest, sources, shares.of_row, fn, self);
     for (size_t i = 0; i < shares.count; i++) {
+        *too_large = *too_large || sources[i].too_large;
         free(sources[i].from.row.cells);
         base_arena_free(&sources[i].arena);
     }
@@ -288,10 +313,16 @@ struct base_status tab_snapshot_rows(struct tab_client *client,
 {
     struct tab_snapshot_read rest = *read;
     struct base_buf edge = { 0 };
-    bool done = read->key_count ? keys_by_pages(client, &rest, deadline, fn, self)
-                                : range_by_pages(client, &rest, &edge, deadline, fn, self);
-    struct base_status status =
-        done ? BASE_STATUS_OK : tab_plain_rows(client, &rest, deadline, fn, self);
+    bool too_large = false;
+    bool done = read->key_count
+                    ? keys_by_pages(client, &rest, deadline, fn, self, &too_large)
+                    : range_by_pages(client, &rest, &edge, deadline, fn, self, &too_large);
+    struct base_status status = BASE_STATUS_OK;
+    if (!done && too_large)
+        status =
+            base_status_make(BASE_RESOURCE_EXHAUSTED, "the rows are too large for a small read");
+    else if (!done)
+        status = tab_plain_rows(client, &rest, deadline, fn, self);
     base_buf_free(&edge);
     return status;
 }

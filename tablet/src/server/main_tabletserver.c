@@ -1,6 +1,7 @@
 /* main_tabletserver.c: the tabletserver daemon.
  *
- * What takes memory, apart from what each reader holds below 4 MiB:
+ * What takes memory:
+ * - What readers hold below 4 MiB each: the budgets of chassis/reservation.h.
  * - Memtables: --memory-bytes-max, and an eighth each for METADATA and the root. Scans hold
  *   flushed memtables of half of that, and those of one call.
  * - The block cache: --block-cache-bytes, and a quarter more for read-ahead. Blocks over 4 MiB,

@@ -1,14 +1,34 @@
 /* claim.c: see claim.h. */
 #include "claim.h"
 
+#include <sys/param.h>
+
 #include "chassis/context.h"
+#include "chassis/reservation.h"
 #include "chassis/trace.h"
 
-struct base_status tab_claim_take(struct tab_claim *claim, uint64_t bytes)
+void tab_reservation_begin(bool writes)
+{
+    ch_reservation_begin((struct ch_reservation_terms){
+        .grant_bytes = TAB_GRANT_BYTES, .reads = 1, .writes = writes });
+}
+
+static CH_WAITS struct base_status reserve(struct tab_claim *claim, size_t bytes)
+{
+    if (ch_reservation_take(bytes))
+        return BASE_STATUS_OK;
+    if (claim->impatient) {
+        claim->refused = claim->lacks_grant = true;
+        return base_status_make(BASE_ABORTED, "the memory for large reads is full");
+    }
+    BASE_TRY(ch_reservation_wait(CH_NEVER));
+    ch_reservation_add(bytes);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status take_large(struct tab_claim *claim, uint64_t bytes)
 {
     struct tab_large_blocks *all = claim->all;
-    if (!all || bytes <= TAB_LARGE_BLOCK)
-        return BASE_STATUS_OK;
     if (!claim->has_turn && all->bytes + bytes > all->bytes_max) {
         claim->refused = claim->impatient;
         if (claim->refused)
@@ -19,9 +39,25 @@ struct base_status tab_claim_take(struct tab_claim *claim, uint64_t bytes)
     return BASE_STATUS_OK;
 }
 
+struct base_status tab_claim_take(struct tab_claim *claim, uint64_t bytes)
+{
+    if (!claim->all || bytes <= TAB_SMALL_BLOCK)
+        return BASE_STATUS_OK;
+    BASE_TRY(reserve(claim, MIN(bytes, TAB_LARGE_BLOCK)));
+    if (bytes <= TAB_LARGE_BLOCK)
+        return BASE_STATUS_OK;
+    struct base_status status = take_large(claim, bytes);
+    if (base_failed(status))
+        ch_reservation_give(TAB_LARGE_BLOCK);
+    return status;
+}
+
 void tab_claim_give(struct tab_claim *claim, uint64_t bytes)
 {
-    if (claim->all && bytes > TAB_LARGE_BLOCK)
+    if (!claim->all || bytes <= TAB_SMALL_BLOCK)
+        return;
+    ch_reservation_give(MIN(bytes, TAB_LARGE_BLOCK));
+    if (bytes > TAB_LARGE_BLOCK)
         claim->all->bytes -= bytes;
 }
 

@@ -9,7 +9,10 @@
  * 3. A reader waits for the turn only if it holds nothing that the turn's holder may wait for. A
  *    reader that does hold such a thing is `impatient`: it is refused, lets go, and then waits.
  * 4. Compactions, METADATA and the master's requests have no claim. They are few, and must not wait
- *    for a client. */
+ *    for a client.
+ * 5. Before all that, a block over TAB_SMALL_BLOCK counts against the reservation of the reader's
+ *    call (chassis/reservation.h), also if it is cached. So a reader has its grant before it has
+ *    the turn. An impatient reader does not wait for the grant either. */
 #ifndef TAB_CLAIM_H
 #define TAB_CLAIM_H
 
@@ -17,9 +20,12 @@
 #include "chassis/sync.h"
 
 enum {
-    TAB_LARGE_BLOCK = 4 << 20, /* a smaller block needs no claim */
-    TAB_TURN_WAIT_S = 60,      /* at most */
-    TAB_TURN_S = 1             /* then a scan lets those that wait go first */
+    TAB_SMALL_BLOCK = 32 << 10, /* a smaller block is not counted at all */
+    TAB_LARGE_BLOCK = 4 << 20,  /* a smaller block counts only against the call's reservation */
+    /* A reader's grant has room for such a block, and for a message and its copies. */
+    TAB_GRANT_BYTES = 2 * TAB_LARGE_BLOCK,
+    TAB_TURN_WAIT_S = 60, /* at most */
+    TAB_TURN_S = 1        /* then a scan lets those that wait go first */
 };
 
 /* Shared by the readers of a process. */
@@ -32,10 +38,13 @@ struct tab_large_blocks {
 struct tab_claim {
     struct tab_large_blocks *all; /* NULL: the reader is not limited */
     bool impatient, refused, has_turn;
-    ch_time since; /* the reader asked for the turn, or last saw that nobody waits for it */
+    bool lacks_grant; /* that is why it was refused, and not for the turn */
+    ch_time since;    /* the reader asked for the turn, or last saw that nobody waits for it */
 };
 
-/* Counts a block of this size. ABORTED, with `refused` set: an impatient reader needs the turn. */
+/* Begins the reservation of a call that reads only this server's tablets. */
+void tab_reservation_begin(bool writes);
+/* Counts a block of this size. ABORTED, with `refused` set: an impatient reader must wait. */
 struct base_status tab_claim_take(struct tab_claim *claim, uint64_t bytes) CH_WAITS BASE_MUST_CHECK;
 void tab_claim_give(struct tab_claim *claim, uint64_t bytes);
 struct base_status tab_claim_turn(struct tab_claim *claim) CH_WAITS BASE_MUST_CHECK;

@@ -276,6 +276,14 @@ static struct tab_block *take_cached(const struct tab_sstable *file, struct tab_
     return tab_block_ref(block);
 }
 
+/* An open block may have come from the cache, or be larger than it was stored. The reader keeps it
+ * in memory whatever the cache evicts, and copies its cells. */
+static CH_WAITS bool claim_contents(cursor_t *cursor)
+{
+    size_t bytes = MIN(cursor->block->contents.len, TAB_LARGE_BLOCK);
+    return bytes <= MAX(cursor->claimed, TAB_SMALL_BLOCK) || claim_block(cursor, bytes);
+}
+
 bool tab__block_enter(cursor_t *cursor, size_t number)
 {
     struct tab_handle *handle = &cursor->file->index->blocks[number];
@@ -285,7 +293,7 @@ bool tab__block_enter(cursor_t *cursor, size_t number)
     if (handle->cached)
         cursor->block = take_cached(cursor->file, handle);
     if ((!cursor->block && !block_fetch(cursor, handle)) ||
-        !tab__is_well_formed(cursor, tab_block_open(cursor->block))) {
+        !tab__is_well_formed(cursor, tab_block_open(cursor->block)) || !claim_contents(cursor)) {
         tab__block_leave(cursor);
         return false;
     }

@@ -265,6 +265,75 @@ BED_TEST(large_reads_take_turns)
     bed_call(t, COMMIT, "%s", deletes);
 }
 
+enum { HUGE_COUNT = 70, HUGE_BYTES = 1000000 }; /* more than a commit may keep */
+
+/* Each kind of value is in an entity of 1 MB twice: indexed, and beside it excluded. */
+static CH_WAITS void put_huge(struct bed *t)
+{
+    const char *part = UNINDEXED(HUGE_BYTES / 4);
+    const char *properties =
+        TEXT("'n':{'integerValue':'1'},'text':%s,'none':{'arrayValue':{}},"
+             "'mixed':{'arrayValue':{'values':[%s,{'integerValue':'2'}]}},"
+             "'hidden':{'arrayValue':{'values':[%s]}},"
+             "'inner':{'entityValue':{'properties':{'text':%s,'n':{'integerValue':'3'}}}},"
+             "'user':{'meaning':20,'entityValue':{'properties':{'email':%s,'auth_domain':%s}}}",
+             part, part, part, part, UNINDEXED(5), UNINDEXED(5));
+    for (int id = 1; id <= HUGE_COUNT; id++)
+        put(t, id, properties);
+}
+
+/* `format` has the id of an entity once. */
+static const char *for_all_huge(struct bed *t, const char *format)
+{
+    const char *all = TEXT(format, 1);
+    for (int id = 2; id <= HUGE_COUNT; id++)
+        all = TEXT("%s,%s", all, TEXT(format, id));
+    return TEXT(AT_ONCE, all);
+}
+
+#define KEY_WITH_ID "{'path':[{'kind':'A','id':'%d'}]}"
+
+/* A commit keeps only the indexed values of the entities that it deletes or overwrites. It changes
+ * the same index rows as a commit for each entity would. */
+BED_TEST(a_commit_replaces_more_than_it_can_hold)
+{
+    const char *mutations[] = {
+        "{'delete':" KEY_WITH_ID "}",
+        "{'upsert':{'key':" KEY_WITH_ID ",'properties':{'n':{'integerValue':'1'}}}}",
+    };
+    for (size_t i = 0; i < 2; i++) {
+        put_huge(t);
+        const qry_commit_reply *one = bed_call(t, COMMIT, AT_ONCE, TEXT(mutations[i], 1));
+        const qry_commit_reply *all = bed_call(t, COMMIT, "%s", for_all_huge(t, mutations[i]));
+        cr_assert_eq(all->index_updates, (HUGE_COUNT - 1) * one->index_updates);
+        cr_assert_eq(bed_rows(t, t->server->txn, "p/", "E", "F").count, i * HUGE_COUNT);
+        cr_assert_eq(bed_rows(t, t->server->txn, "p/", "K", "L").count, i * HUGE_COUNT);
+    }
+    put_huge(t);
+    cr_assert_lt(cost(t, COMMIT, BASE_OK, for_all_huge(t, mutations[0])), 8 * MIB);
+    cr_assert_eq(bed_rows(t, t->server->txn, "p/", "P", "Q").count, 0);
+}
+
+/* An entity that comes without its unindexed values must not pass for one that never had them. A
+ * mask needs those values, and one that needs too many of them gets a final answer. */
+BED_TEST(unindexed_values_of_large_entities_still_count)
+{
+    const char *masked = "{'update':{'key':" KEY_WITH_ID "},'propertyMask':{'paths':['n']}}";
+    const char *bare = "{'upsert':{'key':" KEY_WITH_ID ",'properties':{'n':{'integerValue':'1'}}}}";
+    const char *properties = TEXT("'n':{'integerValue':'1'},'text':%s", UNINDEXED(HUGE_BYTES));
+    for (int id = 1; id <= HUGE_COUNT; id++)
+        put(t, id, properties);
+    bed_fails(t, COMMIT, BASE_INVALID_ARGUMENT, "fewer mutations", "%s", for_all_huge(t, masked));
+    const char *some = TEXT(masked, HUGE_COUNT);
+    for (int id = 1; id < HUGE_COUNT; id++)
+        some = TEXT("%s,%s", TEXT(bare, id), some);
+    bed_call(t, COMMIT, AT_ONCE, some);
+    struct txn_page page = bed_rows(t, t->server->txn, "p/", "E", "F");
+    cr_assert_eq(page.count, HUGE_COUNT);
+    for (size_t i = 0; i < HUGE_COUNT; i++)
+        cr_assert_eq(page.rows[i].value.len > HUGE_BYTES, i == HUGE_COUNT - 1, "entity %zu", i + 1);
+}
+
 /* ---- transactions ---- */
 
 /* A token is no secret. A read at a time to come would push the timestamps of the whole shard

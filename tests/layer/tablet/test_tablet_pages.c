@@ -372,6 +372,35 @@ Test(tablet_pages, large_rows_and_errors_come_by_read_rows)
     story_run(read_around_a_large_row, 1, NULL, NULL);
 }
 
+static CH_WAITS void read_with_little_memory(void)
+{
+    enum { LARGE = 1 << 20 };
+    const struct base_bytes two[] = { BASE_BYTES_LIT("a"), BASE_BYTES_LIT("b") };
+    OK(cell_set(client, "a", "", 1000, BASE_BYTES_LIT("x"), cell_in(cell, 20 * CH_S)));
+    OK(cell_set(client, "b", "", 1000, base_bytes(base_arena_calloc(&arena, 1, LARGE), LARGE),
+                cell_in(cell, 20 * CH_S)));
+    for (size_t keys = 0; keys <= 2; keys++) { /* all rows, the small one, and both */
+        struct tab_snapshot_read read = {
+            .table = BASE_BYTES_LIT(CELL_TABLE), .before_us = 2000, .keys = two, .key_count = keys
+        };
+        size_t sum = 0;
+        OK(tab_snapshot_rows(client, &read, cell_in(cell, 20 * CH_S), add_bytes, &sum));
+        cr_assert_eq(sum, keys == 1 ? 1 : 1 + LARGE);
+        sum = 0;
+        read.small_bytes = LARGE / 2;
+        enum base_code code = base_status_drop(
+            tab_snapshot_rows(client, &read, cell_in(cell, 20 * CH_S), add_bytes, &sum));
+        cr_assert_eq(code, keys == 1 ? BASE_OK : BASE_RESOURCE_EXHAUSTED);
+        cr_assert_eq(sum, keys == 1);
+    }
+}
+
+/* A caller that has reserved little memory gets no large page, also not by ReadRows. */
+Test(tablet_pages, a_small_read_brings_no_large_page)
+{
+    story_run(read_with_little_memory, 1, NULL, NULL);
+}
+
 Test(tablet_pages, a_cut_cell_is_malformed)
 {
     struct base_buf rows = { 0 };

@@ -9,5 +9,7 @@ if(TARGET strata AND TARGET queryserver)
   if(NOT STRATA_SANITIZE)
     strata_check(fleet_small_container COMMAND ${CMAKE_CURRENT_LIST_DIR}/small_container.sh $<TARGET_FILE:strata>
       NEEDS programs LABEL client SLOW TIMEOUT 600)
+    strata_check(fleet_read_burst COMMAND ${CMAKE_CURRENT_LIST_DIR}/read_burst.sh $<TARGET_FILE:strata>
+      NEEDS programs LABEL client SLOW TIMEOUT 600)
   endif()
 endif()

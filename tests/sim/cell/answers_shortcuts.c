@@ -77,6 +77,7 @@ static const char *const shortcuts[] = {
     "txlayer no owner asked",
     /* It shares a message with other reads. */
     "txlayer mapped rows read",
+    "txlayer answer too large for a small read", /* it is asked for again, with a grant */
     "txlayer scans shared a message",
     "txlayer question answered in a round",
     "tablet reads shared a call",

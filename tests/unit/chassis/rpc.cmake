@@ -13,7 +13,7 @@ if(TARGET chassis)
     list(APPEND slow_rpc_frames an_address_gets_its_share_of_connections)
     set(slow_rpc_wire killed_client)
   endif()
-  foreach(part rpc rpc_carrier rpc_mixed rpc_tls rpc_seen rpc_services rpc_load rpc_wire rpc_frames rpc_paused rpc_shares rpc_hosts access server_check key_watch pressure trace port_share)
+  foreach(part rpc rpc_carrier rpc_mixed rpc_tls rpc_seen rpc_services rpc_load rpc_wire rpc_frames rpc_paused rpc_shares rpc_hosts access server_check key_watch pressure reservation trace port_share)
     strata_test(test_${part} SOURCES ${CMAKE_CURRENT_LIST_DIR}/rpc/test_${part}.c ${rpc_echo}
                 DEPS chassis proto_echo proto_health proto_reflection proto_strata_chassis PkgConfig::GRPC PkgConfig::NGHTTP2 PkgConfig::OPENSSL PRIVATE_OF chassis TIMEOUT 300
                 SLOW_CASES ${slow_${part}})

@@ -153,6 +153,10 @@ void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, 
                       struct base_arena *arena) CH_WAITS;
 void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind,
                          struct ch_combined call) CH_WAITS;
+/* The same for a get or a scan, whose fields these are. If the answer is more than the running call
+ * has reserved (chassis/reservation.h), it waits for the call's grant, and asks again. */
+void *txn__tries_read(struct txn__tries *tries, enum txn__kind kind, struct ch_combined call,
+                      uint64_t *small_bytes, protobuf_c_boolean *large) CH_WAITS;
 void txn__tries_pause(struct txn__tries *tries) CH_WAITS;
 /* If so, the status is freed. */
 bool txn__tries_moved(struct txn__tries *tries);

@@ -1,6 +1,7 @@
 /* reads.c: gets and scans of txlayer.h. In a spread database each key goes to its owner. */
 #include "base/codec.h"
 #include "chassis/background.h"
+#include "chassis/reservation.h"
 #include "client_int.h"
 #include "page.h"
 
@@ -83,16 +84,21 @@ static size_t share_out(const struct txn__tries *whole, const struct txn_key *ke
     return used;
 }
 
+static CH_WAITS const Strata__Txlayer__V1__GetResult *ask_for(struct share *share)
+{
+    return txn__tries_read(&share->tries, TXN__GETS, share->call, &share->op.small_bytes,
+                           &share->op.large);
+}
+
 static void run_share(void *arg)
 {
     CH_FIBER_ENTRY();
     struct share *share = arg;
-    const Strata__Txlayer__V1__GetResult *result =
-        txn__tries_combine(&share->tries, TXN__GETS, share->call);
+    const Strata__Txlayer__V1__GetResult *result = ask_for(share);
     if (share->tries.status.code == BASE_ABORTED) {
         share->op.hasty = false;
         share->call.apart = true;
-        result = txn__tries_combine(&share->tries, TXN__GETS, share->call);
+        result = ask_for(share);
     }
     if (!result)
         return;
@@ -101,8 +107,12 @@ static void run_share(void *arg)
                                                share->op.n_keys, result->n_values);
         return;
     }
-    for (size_t i = 0; i < result->n_values; i++)
+    size_t bytes = 0;
+    for (size_t i = 0; i < result->n_values; i++) {
         *share->values[i] = txn__value_of(result->values[i]);
+        bytes += result->values[i]->value.len;
+    }
+    ch_reservation_add(bytes);
     share->op.timestamp = result->read_at;
 }
 
@@ -314,10 +324,12 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
         request->to = txn__target_at(arena, map, scanner_of(map, scan));
         txn__tries_init(&tries, client, database, request->to, TXN__WAY_READ, deadline);
         tries.is_long = call.apart;
-        reply = txn__tries_combine(&tries, TXN__SCANS, call);
+        reply = txn__tries_read(&tries, TXN__SCANS, call, &request->small_bytes, &request->large);
     } while (txn__tries_moved(&tries));
-    if (reply)
+    if (reply) {
+        ch_reservation_add(reply->packed_rows.len + reply->run.len + reply->packed_mapped.len);
         tries.status = txn__page_of_scan(request, reply, arena, page);
+    }
     if (reply && generation)
         *generation =
             reply->generation ? txn__value_of(reply->generation) : (struct txn_value){ 0 };

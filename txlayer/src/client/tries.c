@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "base/backoff.h"
+#include "chassis/reservation.h"
 #include "chassis/trace.h"
 #include "client_int.h"
 
@@ -204,6 +205,24 @@ void *txn__tries_call(struct txn__tries *tries, const struct ch_method *method, 
 void *txn__tries_combine(struct txn__tries *tries, enum txn__kind kind, struct ch_combined call)
 {
     return deliver(tries, NULL, kind, call);
+}
+
+void *txn__tries_read(struct txn__tries *tries, enum txn__kind kind, struct ch_combined call,
+                      uint64_t *small_bytes, protobuf_c_boolean *large)
+{
+    if (!*large) {
+        *small_bytes = MAX(1, MIN(ch_reservation_room(), UINT32_MAX));
+        void *result = deliver(tries, nullptr, kind, call);
+        if (!result || !outcome_in(result)->too_large)
+            return result;
+        tries->status = ch_reservation_wait(tries->deadline);
+        if (base_failed(tries->status))
+            return nullptr;
+    }
+    *small_bytes = 0;
+    *large = true;
+    call.apart = true; /* it may wait for the server's memory, and small reads must not */
+    return deliver(tries, nullptr, kind, call);
 }
 
 bool txn__tries_moved(struct txn__tries *tries)

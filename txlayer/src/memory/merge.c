@@ -30,13 +30,18 @@ bool txn__page_take_row(struct base_bytes *in, struct txn__page_row *row)
 
 static void add(struct txn__page *page, struct base_bytes key, const struct txn__seen *seen)
 {
-    BASE_GROW(page->arena, page->rows, page->count);
     struct base_bytes bare = base_bytes(key.data + page->prefix, key.len - page->prefix);
+    size_t bytes = bare.len + (page->keys_only ? 0 : seen->value.len) + ROW_OVERHEAD;
+    if (page->small_bytes && page->bytes + bytes > page->small_bytes) {
+        page->too_large = true;
+        return;
+    }
+    BASE_GROW(page->arena, page->rows, page->count);
     struct txn__page_row *row = &page->rows[page->count++];
     row->key = base_bytes_dup(page->arena, bare);
     row->value = page->keys_only ? BASE_BYTES_EMPTY : base_bytes_dup(page->arena, seen->value);
     row->timestamp = seen->timestamp;
-    page->bytes += row->key.len + row->value.len + ROW_OVERHEAD;
+    page->bytes += bytes;
 }
 
 /* In the scan's order; of one key, the newest first. */
@@ -94,6 +99,8 @@ void txn__merge(struct txn__part *part, struct txn__page *page)
         }
         if (word->found)
             add(page, row, word);
+        if (page->too_large)
+            return;
         part->dead_first += page->count == before;
         if (txn__page_full(page))
             part->reached = txn__place(part->arena, row, part->descending, true);

@@ -24,6 +24,10 @@ struct txn__page {
     bool keys_only;
     struct txn__page_row *rows;
     size_t count, bytes;
+    /* Not 0: memory is reserved for only so many bytes. */
+    size_t small_bytes;
+    /* A row did not fit into those, and was left out. So the page is of no use. */
+    bool too_large;
 };
 bool txn__page_full(const struct txn__page *page);
 /* Appends each row's le64 timestamp, and its key and value with their lengths. */

@@ -1,5 +1,8 @@
 /* handlers.c: the service strata.txlayer.v1.TxLayer. Each operation of a message has its own
  * outcome. The RPC fails as a whole only when the message itself is invalid. */
+#include <sys/param.h>
+
+#include "chassis/reservation.h"
 #include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "chassis/version.h"
@@ -57,6 +60,30 @@ static txn__outcome *answer_read(struct txn__lead *lead, ProtobufCBinaryData dat
     return outcome;
 }
 
+/* ---- the memory of reads ---- */
+
+/* Reserves for a message of so many reads. Only a read that comes alone can have a grant, for
+ * `bytes` of rows and one that goes beyond them. Only a `large` one waits for it. *room is what
+ * each read may take. */
+static CH_WAITS struct base_status reserve(size_t reads, size_t bytes, bool large, size_t *room)
+{
+    enum { COPIES = 3 }; /* the rows, the encoded reply, and the transport's buffer */
+    struct ch_reservation_terms terms = { .reads = reads };
+    if (reads == 1)
+        terms.grant_bytes = COPIES * bytes + TXN_VALUE_MAX;
+    ch_reservation_begin(terms);
+    if (reads == 1 && large)
+        BASE_TRY(ch_reservation_wait(CH_NEVER));
+    *room = ch_reservation_room() / MAX(reads, 1);
+    return BASE_STATUS_OK;
+}
+
+static void answer_too_large(struct txn__server *server, txn__outcome *outcome)
+{
+    outcome->too_large = true;
+    ch_sim_probe(server->env, "txlayer answer too large for a small read");
+}
+
 /* ---- scan ---- */
 
 struct scan_call {
@@ -64,8 +91,16 @@ struct scan_call {
     struct ch_call *call;
     const Strata__Txlayer__V1__ScanRequest *request;
     Strata__Txlayer__V1__ScanReply **reply;
-    bool first; /* of its message */
+    bool first;  /* of its message */
+    size_t room; /* its part of the call's reservation */
 };
+
+static CH_WAITS struct base_status reserve_scans(const Strata__Txlayer__V1__ScanRequest *first,
+                                                 size_t count, size_t *room)
+{
+    size_t pages = !first->mapping ? 1 : 1 + (first->bulk ? TXN__BULK_MAPPED_PAGES : 1);
+    return reserve(count, pages * TXN__PAGE_BYTES, first->large, room);
+}
 
 static void run_scan(void *arg)
 {
@@ -81,12 +116,16 @@ static void run_scan(void *arg)
         return;
     ch_time deadline = txn__deadline_of(one->server, one->call);
     txn__lane_count_scan(lead, request);
-    struct base_status status = txn__read_scan(lead, request, deadline, arena, answer);
+    bool too_large = false;
+    struct base_status status = txn__read_scan(lead, MIN(request->small_bytes, one->room),
+                                               &too_large, request, deadline, arena, answer);
     txn__sharing_count(lead, answer->count);
-    if (!base_failed(status) && request->count_only)
+    if (!base_failed(status) && !too_large && request->count_only)
         status = txn__read_count(lead, request, deadline, arena, answer);
     answer->outcome =
         answer_read(lead, request->database, request->to, one->first, request->flow, arena, status);
+    if (too_large)
+        answer_too_large(one->server, answer->outcome);
 }
 
 static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const void *message,
@@ -94,7 +133,9 @@ static CH_WAITS struct base_status scan(void *self, struct ch_call *call, const 
 {
     struct txn__server *server = self;
     Strata__Txlayer__V1__ScanReply *answer;
-    run_scan(&(struct scan_call){ server, call, message, &answer, true });
+    size_t room = 0;
+    BASE_TRY(reserve_scans(message, 1, &room));
+    run_scan(&(struct scan_call){ server, call, message, &answer, true, room });
     answer->crowded = ch_thread_is_crowded(server->env);
     *reply = answer;
     return BASE_STATUS_OK;
@@ -110,14 +151,17 @@ static CH_WAITS struct base_status scan_many(void *self, struct ch_call *call, c
     if (request->n_scans > TXN__MESSAGE_SCANS_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "%zu scans: the limit is %d",
                                 request->n_scans, TXN__MESSAGE_SCANS_MAX);
+    size_t room = 0;
+    if (request->n_scans)
+        BASE_TRY(reserve_scans(request->scans[0], request->n_scans, &room));
     Strata__Txlayer__V1__ScanManyReply *answer = *reply =
         TXN__MESSAGE(arena, ScanManyReply, scan_many_reply);
     answer->n_replies = request->n_scans;
     answer->crowded = ch_thread_is_crowded(server->env);
     answer->replies = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__ScanReply *, request->n_scans);
     for (size_t i = 0; i < request->n_scans; i++)
-        scans[i] =
-            (struct scan_call){ server, call, request->scans[i], &answer->replies[i], i == 0 };
+        scans[i] = (struct scan_call){ server, call, request->scans[i], &answer->replies[i],
+                                       i == 0, room };
     ch_gather_each("txn scans", run_scan, scans, request->n_scans, sizeof(*scans));
     ch_sim_probe(server->env, "txlayer scans shared a message");
     return BASE_STATUS_OK;
@@ -126,6 +170,7 @@ static CH_WAITS struct base_status scan_many(void *self, struct ch_call *call, c
 /* ---- get: operations of one lead are read together ---- */
 
 struct get_call {
+    struct txn__server *server;
     struct txn__get *gets;
     struct txn__lead **leads;
     size_t count;
@@ -146,11 +191,14 @@ static CH_WAITS void run_gets(struct get_call *all, ch_time deadline, struct bas
         for (size_t j = i; j < all->count; j++)
             all->leads[j] = all->leads[j] == lead ? NULL : all->leads[j];
         for (const struct txn__get *get = group; get < group + n; get++) {
-            if (base_failed(get->status))
+            bool too_large = get->too_large && !base_failed(get->status);
+            if (base_failed(get->status) || too_large)
                 get->result->n_values = 0;
             txn__sharing_count(lead, get->read);
             get->result->outcome = answer_read(lead, get->op->database, get->op->to, get == group,
                                                get->op->flow, arena, get->status);
+            if (too_large)
+                answer_too_large(all->server, get->result->outcome);
         }
     }
 }
@@ -168,8 +216,15 @@ static CH_WAITS struct base_status get(void *self, struct ch_call *call, const v
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "%zu operations with %zu keys: the limits are %d and %d", count,
                                 keys, TXN__MESSAGE_OPS_MAX, TXN__MESSAGE_KEYS_MAX);
+    size_t room = 0;
+    if (count) {
+        const Strata__Txlayer__V1__GetOp *first = request->ops[0];
+        size_t bytes = MIN(first->bytes_max, first->n_keys * TXN_VALUE_MAX);
+        BASE_TRY(reserve(count, MIN(bytes, txn__get_bytes_max(server->env)), first->large, &room));
+    }
     Strata__Txlayer__V1__GetReply *answer = *reply = TXN__MESSAGE(arena, GetReply, get_reply);
-    struct get_call all = { .count = count,
+    struct get_call all = { .server = server,
+                            .count = count,
                             .gets = BASE_NEW_ARRAY(arena, struct txn__get, count),
                             .leads = BASE_NEW_ARRAY(arena, struct txn__lead *, count) };
     answer->results = BASE_NEW_ARRAY(arena, Strata__Txlayer__V1__GetResult *, count);
@@ -177,7 +232,9 @@ static CH_WAITS struct base_status get(void *self, struct ch_call *call, const v
     answer->crowded = ch_thread_is_crowded(server->env);
     for (size_t i = 0; i < count; i++) {
         answer->results[i] = TXN__MESSAGE(arena, GetResult, get_result);
-        all.gets[i] = (struct txn__get){ .op = request->ops[i], .result = answer->results[i] };
+        all.gets[i] = (struct txn__get){ .op = request->ops[i],
+                                         .result = answer->results[i],
+                                         .small_bytes = MIN(request->ops[i]->small_bytes, room) };
         all.leads[i] =
             txn__reader_for(server, request->ops[i]->database, request->ops[i]->to,
                             request->ops[i]->timestamp, arena, &answer->results[i]->outcome);

@@ -48,7 +48,8 @@ enum {
     TXN__FRESH_MS = 5000,   /* a delegate may write, and a follower read, so long after it asked */
     TXN__RETRY_MS_MIN = 2,
     TXN__RETRY_MS_MAX = 500,
-    TXN__PAGE_BYTES = 1 << 20, /* of a scan's page */
+    TXN__PAGE_BYTES = 1 << 20,  /* of a scan's page */
+    TXN__BULK_MAPPED_PAGES = 4, /* the rows that a bulk scan maps to may be as large as so many */
     TXN__PAGE_ROWS = 4000,
     TXN__PAGE_LOOKS = 16000,       /* table rows a page looks at, about */
     TXN__PAGE_TIME_DIVISOR = 4,    /* a page may take this part of the time until its deadline */
@@ -61,6 +62,13 @@ enum {
 static inline size_t txn__unapplied_max(const struct ch_env *env)
 {
     return ch_memory_share(env, 24, TXN__UNAPPLIED_BYTES_MAX);
+}
+
+/* Of all values of one Get message, at this server. */
+static inline size_t txn__get_bytes_max(const struct ch_env *env)
+{
+    size_t share = ch_memory_share(env, 32, TXN__GET_BYTES_MAX);
+    return share > TXN_VALUE_MAX ? share : TXN_VALUE_MAX;
 }
 
 struct txn__claim;
@@ -376,7 +384,8 @@ struct base_status txn__history_check(struct txn__lead *lead, struct base_bytes 
                                       ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 struct base_status txn__history_refusal(uint64_t timestamp, uint64_t earliest) BASE_MUST_CHECK;
 /* ---- scan.c ---- */
-struct base_status txn__read_scan(struct txn__lead *lead,
+/* `small_bytes` and *too_large are as in struct txn__get. */
+struct base_status txn__read_scan(struct txn__lead *lead, size_t small_bytes, bool *too_large,
                                   const Strata__Txlayer__V1__ScanRequest *request, ch_time deadline,
                                   struct base_arena *arena,
                                   Strata__Txlayer__V1__ScanReply *reply) CH_WAITS BASE_MUST_CHECK;
@@ -408,6 +417,14 @@ struct txn__get {
     struct base_status status;
     uint64_t timestamp, since;
     size_t read, bytes; /* values so far */
+    /* Not 0: memory is reserved for only so many bytes of values. */
+    size_t small_bytes;
+    /* Its answer would have more, so its values do not count. Its status is OK. */
+    bool too_large;
+    /* A trip that it shared with other gets was too large for them all. */
+    bool crowded_out;
+    /* get.c sets it for a moment, to count each get of a trip once. */
+    bool counted;
 };
 void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, ch_time deadline,
                    struct base_arena *arena) CH_WAITS;

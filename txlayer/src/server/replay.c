@@ -113,8 +113,8 @@ static CH_WAITS struct base_status commit_sift(struct txn__shard *shard,
         keys[i] = txn__full_key_in(arena, cells[i].database, cells[i].write->key);
     for (size_t at = 0, got = 0; at < count; at += got)
         BASE_TRY(txn__data_get(shard->tables, cells->timestamp, keys + at, count - at,
-                               TXN__MUTATE_BYTES_MAX, true, ch_in(shard->env, TABLE_CALL_S * CH_S),
-                               arena, seen + at, &got));
+                               TXN__MUTATE_BYTES_MAX, 0, true,
+                               ch_in(shard->env, TABLE_CALL_S * CH_S), arena, seen + at, &got));
     for (size_t i = 0; i < count; i++) {
         const struct txn__logged_write *write = cells[i].write;
         if (seen[i].timestamp != cells[i].timestamp || seen[i].found == write->is_delete ||

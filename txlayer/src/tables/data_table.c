@@ -109,8 +109,8 @@ static bool on_get_row(void *arg, const struct tab_row *row)
 
 struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
                                  const struct base_bytes *keys, size_t count, size_t bytes_max,
-                                 bool bulk, ch_time deadline, struct base_arena *arena,
-                                 struct txn__seen *seen, size_t *got)
+                                 size_t small_bytes, bool bulk, ch_time deadline,
+                                 struct base_arena *arena, struct txn__seen *seen, size_t *got)
 {
     struct getter getter = {
         .arena = arena, .keys = keys, .seen = seen, .count = count, .bytes_max = bytes_max
@@ -119,7 +119,8 @@ struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
     struct tab_snapshot_read read = { .table = tables->data_name,
                                       .before_us = cell_time_after(timestamp),
                                       .keys = rows,
-                                      .bulk = bulk };
+                                      .bulk = bulk,
+                                      .small_bytes = small_bytes };
     read.bytes = bytes_max;
     read.tombstones_from_us = read.before_us;
     for (size_t i = 0; i < count; i++) {
@@ -202,6 +203,7 @@ struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__
         .rows_max = range->rows_max + SCAN_ROWS_SPARE,
         .bytes = range->bytes_max + range->rows_max * ROW_BYTES,
         .bulk = range->bulk,
+        .small_bytes = range->small_bytes,
         .tombstones_from_us = range->deletes_from ? cell_time_after(range->deletes_from - 1) : 0,
     };
     struct base_status status =
@@ -224,6 +226,7 @@ static struct tab_snapshot_read live_read(const struct txn__tables *tables,
                                        .rows_max = range->found_max,
                                        .bytes = range->bytes_max,
                                        .bulk = true,
+                                       .small_bytes = range->small_bytes,
                                        .tombstones_from_us = INT64_MAX };
 }
 

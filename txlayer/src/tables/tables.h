@@ -66,11 +66,13 @@ struct base_status txn__data_put(struct txn__tables *tables, const struct txn__c
 struct base_status txn__data_split(struct txn__tables *tables, struct base_bytes full,
                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Reads seen[i] for keys[i] at a timestamp, i < *got. `keys` are sorted, distinct full keys. Values
- * are in `arena`. Stops before the values exceed bytes_max bytes, but reads at least one. */
+ * are in `arena`. Stops before the values exceed bytes_max bytes, but reads at least one. Here and
+ * below, `small_bytes` and `bulk` are as in tablet/snapshot.h. */
 struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
                                  const struct base_bytes *keys, size_t count, size_t bytes_max,
-                                 bool bulk, ch_time deadline, struct base_arena *arena,
-                                 struct txn__seen *seen, size_t *got) CH_WAITS BASE_MUST_CHECK;
+                                 size_t small_bytes, bool bulk, ch_time deadline,
+                                 struct base_arena *arena, struct txn__seen *seen,
+                                 size_t *got) CH_WAITS BASE_MUST_CHECK;
 /* Reads the table's rows of full keys [from, to) at a timestamp, deletes included, in the order of
  * the scan. After at least one row it stops at about `rows_max` rows, `found_max` that are no
  * deletes, `bytes_max` bytes, or at the time `until`. *complete: the range has no more rows. Else
@@ -78,12 +80,13 @@ struct base_status txn__data_get(struct txn__tables *tables, uint64_t timestamp,
 struct txn__data_range {
     struct base_bytes from, to;
     bool descending;
-    bool bulk; /* here and above: as in tablet/snapshot.h */
+    bool bulk;
     uint64_t timestamp;
     size_t rows_max, found_max, bytes_max;
     ch_time until;
     struct txn__keys keys; /* if there are any, it reads only these, and must ascend */
     uint64_t deletes_from; /* deletes before it may be left out; 0: none is */
+    size_t small_bytes;
 };
 struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__data_range *range,
                                   ch_time deadline, struct base_arena *arena,

@@ -6,10 +6,13 @@
  * 2. Whatever is in a read's way ends its page before the row: a failure, a large row, a tablet
  *    that has changed or is not here. The caller's ReadRows deals with it, and reports errors.
  * 3. A call keeps about CALL_BYTES_MAX of rows. It never waits for its client or for the turn of
- *    large blocks (claim.h), so it needs no loan of its views. */
+ *    large blocks (claim.h), so it needs no loan of its views.
+ * 4. Only a call with a `large` read waits for memory, before it reads. Any other read that
+ *    outgrows its part of the call's reservation, or its caller's `small_bytes`, is `too_large`. */
 #include <sys/param.h>
 
 #include "base/codec.h"
+#include "chassis/reservation.h"
 #include "chassis/sim.h"
 #include "client/packed.h"
 #include "data.h"
@@ -38,6 +41,8 @@ struct page {
     struct base_arena *arena;
     size_t *call_bytes;
     ch_time deadline, until;
+    size_t small_bytes; /* with more, the page is too large */
+    bool too_large;
     struct tab_schema *schema;
     struct base_buf rows;
     uint64_t looked, taken; /* rows; taken: those with cells in the answer */
@@ -93,8 +98,9 @@ static bool is_sound(const struct tab_cursor *cursor)
     return base_status_drop(tab_row_reader_status(&cursor->reader)) == BASE_OK;
 }
 
-static void close_cursor(struct tab_cursor *cursor)
+static void close_cursor(struct page *page, struct tab_cursor *cursor)
 {
+    page->too_large = page->too_large || cursor->claim.lacks_grant;
     base_status_drop(tab_cursor_close(cursor, BASE_STATUS_OK));
 }
 
@@ -136,7 +142,9 @@ static bool put_cell(struct page *page, const struct tab_cursor *cursor,
 {
     struct base_bytes row = base_buf_bytes(&cursor->reader.plain);
     size_t before = page->rows.len, skip = page->read->key_skip;
-    if (*page->call_bytes + cell->value.len > CALL_BYTES_MAX)
+    if (before + cell->value.len > page->small_bytes)
+        page->too_large = true;
+    if (page->too_large || *page->call_bytes + cell->value.len > CALL_BYTES_MAX)
         return false;
     if (!page->read->run) {
         tab_packed_put(&page->rows, first ? row : BASE_BYTES_EMPTY,
@@ -306,7 +314,7 @@ static CH_WAITS void read_range(struct page *page)
             next = edge; /* the range goes on in another tablet */
         page->out->next = ch_data_of(next);
     }
-    close_cursor(&cursor);
+    close_cursor(page, &cursor);
 }
 
 /* ---- keys ---- */
@@ -341,7 +349,7 @@ static CH_WAITS bool take_from_history(struct page *page, const struct tab_curso
     cursor.claim.impatient = true;
     tab_row_reader_seek(&cursor.reader, page->key);
     bool taken = take_if_key(page, &cursor, step(&cursor));
-    close_cursor(&cursor);
+    close_cursor(page, &cursor);
     return taken;
 }
 
@@ -414,7 +422,7 @@ static CH_WAITS void take_keys_in_parallel(struct page *page)
     for (size_t i = 0; i < count; i++) {
         if (!page->over)
             take_key(page, &points[i].cursor, step(&points[i].cursor));
-        close_cursor(&points[i].cursor);
+        close_cursor(page, &points[i].cursor);
     }
     free(points);
 }
@@ -439,7 +447,7 @@ static CH_WAITS void read_keys(struct page *page)
                 base_bytes_eq(row, page->key);
         if (dense)
             ch_sim_probe(page->server->env, "tablet dense keys read");
-        close_cursor(&cursor);
+        close_cursor(page, &cursor);
         /* After a miss of the cache, more are likely. Large rows would take too much memory. */
         if (fetches->value != fetched && !dense && !page->over && page->keys.len &&
             page->rows.len < page->taken * TAB_SSTABLE_BLOCK)
@@ -469,6 +477,11 @@ static void read_page(void *arg)
     else
         read_range(page);
     ch_count(page->server->store.rows_read, page->looked);
+    if (page->too_large && page->read->small_bytes) {
+        *page->out = (Strata__Tablet__V1__Page)STRATA__TABLET__V1__PAGE__INIT;
+        page->out->too_large = true;
+        ch_sim_probe(page->server->env, "tablet page too large for a small read");
+    }
     if (page->out->served) {
         page->out->run = page->read->run;
         page->out->skipped = page->read->run ? page->looked - page->taken : 0;
@@ -479,6 +492,19 @@ static void read_page(void *arg)
     }
     base_buf_free(&page->rows);
     tab_schema_unref(page->schema);
+}
+
+/* Only a read that comes alone can have a grant. */
+static CH_WAITS struct base_status reserve(const Strata__Tablet__V1__ReadPagesRequest *request,
+                                           ch_time deadline)
+{
+    enum { COPIES = 3 }; /* the page, the encoded reply, and the transport's buffer */
+    const Strata__Tablet__V1__PageRead *alone = request->n_reads == 1 ? request->reads[0] : nullptr;
+    struct ch_reservation_terms terms = { .reads = request->n_reads };
+    if (alone)
+        terms.grant_bytes = COPIES * MIN(alone->bytes_max, TAB_PAGE_BYTES_MAX) + TAB_LARGE_BLOCK;
+    ch_reservation_begin(terms);
+    return alone && alone->large ? ch_reservation_wait(deadline) : BASE_STATUS_OK;
 }
 
 CH_WAITS struct base_status tab_on_read_pages(void *self, struct ch_call *call, const void *message,
@@ -496,12 +522,15 @@ CH_WAITS struct base_status tab_on_read_pages(void *self, struct ch_call *call, 
         CH_MESSAGE(arena, Strata__Tablet__V1__ReadPagesReply, strata__tablet__v1__read_pages_reply);
     struct page *pages = BASE_NEW_ARRAY(arena, struct page, count);
     ch_time deadline = tab_call_deadline(server, call);
+    BASE_TRY(reserve(request, deadline));
+    size_t room = ch_reservation_room() / MAX(count, 1);
     out->pages = BASE_NEW_ARRAY(arena, Strata__Tablet__V1__Page *, count);
     out->n_pages = count;
     for (size_t i = 0; i < count; i++) {
         out->pages[i] = CH_MESSAGE(arena, Strata__Tablet__V1__Page, strata__tablet__v1__page);
         pages[i] =
             (struct page){ server, request->reads[i], out->pages[i], arena, &bytes, deadline };
+        pages[i].small_bytes = MIN(room, request->reads[i]->small_bytes ?: SIZE_MAX);
     }
     ch_gather_each("pages", read_page, pages, count, sizeof(*pages));
     if (count > 1)

@@ -9,11 +9,15 @@
  * 3. A read uses the memory of one message (chunk.h), one large row (rowsend.h), and its blocks and
  *    its filter's cells (claim.h). It takes its row back before it waits for the turn, because the
  *    turn's holder may wait for that row's memory, here or at another server.
- * 4. Rows are read from one view at one snapshot, until the tablet has a newer view. */
+ * 4. Rows are read from one view at one snapshot, until the tablet has a newer view.
+ * 5. What a read holds counts against its reservation (chassis/reservation.h). Small rows are sent
+ *    before they outgrow it. For a larger row, the read takes the row back, frees all that it
+ *    holds, and waits for its grant. */
 #include "data.h"
 
 #include <sys/param.h>
 
+#include "chassis/reservation.h"
 #include "chassis/sim.h"
 #include "chassis/version.h"
 #include "tablet/client_chunks.h"
@@ -44,7 +48,10 @@ struct read {
     bool any_done;
     int64_t left; /* rows still wanted; -1: all */
     bool reversed, hop;
-    bool needs_turn; /* the last cursor was refused memory */
+    bool needs_turn;     /* the last cursor was refused memory */
+    bool needs_grant;    /* the last piece ended, because the read outgrew its reservation */
+    size_t gather_bytes; /* rows are sent once they have so many bytes */
+    size_t reserved;     /* for the rows that are not sent yet */
     bool broken; /* a send failed and rows counted as done are missing: the client must resume */
     struct tab_chunker chunker;
     struct tab_row_sender sender;
@@ -82,8 +89,45 @@ static CH_WAITS struct base_status send(struct read *read, bool all)
             status = read->reply ? put_reply(read, message)
                                  : tab_row_sender_send(&read->sender, message);
     }
+    ch_reservation_give(read->reserved);
+    read->reserved = 0;
     read->broken = read->broken || base_failed(status);
     return status;
+}
+
+static struct base_status stop_for_grant(struct read *read)
+{
+    read->needs_grant = true;
+    return base_status_make(BASE_ABORTED, "the memory for large reads is full");
+}
+
+/* The rows that are not sent yet have so many bytes now. Fewer than `gather_bytes` always fit. */
+static struct base_status reserve_rows(struct read *read, size_t bytes)
+{
+    if (bytes < read->gather_bytes || bytes <= read->reserved)
+        return BASE_STATUS_OK;
+    if (!ch_reservation_take(bytes - read->reserved))
+        return stop_for_grant(read);
+    read->reserved = bytes;
+    return BASE_STATUS_OK;
+}
+
+/* Begins the read's reservation, and its chunker. It holds no rows and no blocks. */
+static CH_WAITS struct base_status reserve(struct read *read)
+{
+    tab_chunker_init(&read->chunker);
+    read->chunker.limit =
+        ch_sim_threshold(read->server->env, "tablet message bytes", 256, read->chunker.limit);
+    ch_reservation_begin((struct ch_reservation_terms){
+        .grant_bytes = TAB_GRANT_BYTES, .reads = 1, .forwards = !read->hop });
+    if (read->needs_grant) {
+        read->needs_grant = false;
+        ch_sim_probe(read->server->env, "tablet read outgrew its allowance");
+        BASE_TRY(ch_reservation_wait(ch_call_deadline(read->call)));
+    }
+    /* The other half is for the row that reaches this size. */
+    read->gather_bytes = ch_reservation_room() / 2;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status take_row_back(struct read *read)
@@ -140,6 +184,8 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
     bool more = tab_filter_begin(read->filter, row, ch_random(read->server->env), on_cell, read);
     while (more && !base_failed(status)) {
         status = tab_filter_step(read->filter, &cursor->reader, &read->cells_seen, &more);
+        if (!base_failed(status))
+            status = reserve_rows(read, read->chunker.bytes);
         if (more && !base_failed(status) && read->chunker.bytes >= read->chunker.limit)
             status = send(read, false);
     }
@@ -160,7 +206,7 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
     bool due = now - MAX(read->begun, read->sent) >= GATHER_MS * CH_MS;
     if (due)
         read->sent = now;
-    return send(read, due);
+    return send(read, due || read->chunker.bytes >= read->gather_bytes);
 }
 
 /* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, the
@@ -200,7 +246,8 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
         if (below || beyond)
             break;
         if (tablet->state != TAB_SERVING || ch_cancelled() ||
-            (!first && (tab_cursor_stale(&cursor) || tab_claim_is_over(&cursor.claim)))) {
+            (!first && (tab_cursor_stale(&cursor) || tab_claim_is_over(&cursor.claim) ||
+                        ch_reservation_is_over()))) {
             ch_sim_probe(read->server->env, "tablet scan took a new cursor");
             *again = true;
             break;
@@ -213,9 +260,12 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     tablet->reads++;
     read->sender.claim = NULL;
     tab_filter_limit(read->filter, NULL);
-    read->needs_turn = cursor.claim.refused && !read->broken;
+    read->needs_grant = read->needs_grant || cursor.claim.lacks_grant;
+    read->needs_turn = cursor.claim.refused && !read->needs_grant && !read->broken;
     status = tab_cursor_close(&cursor, status);
     tab_loan_end(&loan);
+    if (read->needs_grant) /* also if the refusal came after the last row */
+        *again = true;
     if (!read->needs_turn)
         return status;
     base_status_free(&status);
@@ -262,6 +312,23 @@ static void note_stats(struct read *read, const Google__Bigtable__V2__FullReadSt
     read->cells_seen += view->read_iteration_stats->cells_seen_count;
 }
 
+/* Passes another server's message on, unless it outgrows the reservation. */
+static CH_WAITS struct base_status pass_message(
+    struct read *read, struct passing *passing,
+    const Google__Bigtable__V2__ReadRowsResponse *message)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < message->n_chunks; i++)
+        bytes += message->chunks[i]->row_key.len + message->chunks[i]->value.len;
+    if (!ch_reservation_take(bytes))
+        return stop_for_grant(read);
+    struct base_status status = tab_row_sender_send(&read->sender, message);
+    ch_reservation_give(bytes);
+    if (!base_failed(status))
+        note_chunks(read, passing, message);
+    return status;
+}
+
 static CH_WAITS struct base_status pass_stream(struct read *read,
                                                const struct tab_location *location,
                                                const Google__Bigtable__V2__ReadRowsRequest *request)
@@ -289,9 +356,10 @@ static CH_WAITS struct base_status pass_stream(struct read *read,
         if (message->request_stats) /* they come in a message of their own */
             note_stats(read, message->request_stats->full_read_stats_view);
         else
-            status = tab_row_sender_send(&read->sender, message);
-        if (!base_failed(status))
-            note_chunks(read, &passing, message);
+            status = pass_message(read, &passing, message);
+        if (!base_failed(status) && arena.bytes > TAB_SMALL_BLOCK && !read->sender.in_row &&
+            ch_reservation_is_over())
+            status = stop_for_grant(read);
     }
     ch_stream_free(stream);
     base_arena_free(&arena);
@@ -329,11 +397,10 @@ static CH_WAITS struct base_status pass_row(struct read *read, const struct tab_
     ch_count(read->server->store.passed_unary, 1);
     if (!reply->row)
         return BASE_STATUS_OK;
-    BASE_TRY(tab_row_sender_send(&read->sender, reply->row));
     struct passing passing = { 0 };
-    note_chunks(read, &passing, reply->row);
+    struct base_status status = pass_message(read, &passing, reply->row);
     base_buf_free(&passing.row);
-    return BASE_STATUS_OK;
+    return status;
 }
 
 /* Reads the spans that lie in another server's tablet, from the current one on, with one
@@ -431,9 +498,21 @@ static CH_WAITS struct base_status look_again(struct read *read)
     return BASE_STATUS_OK;
 }
 
+/* Between two pieces, frees what the read holds, and reserves anew. */
+static CH_WAITS struct base_status reserve_again(struct read *read)
+{
+    BASE_TRY(take_row_back(read));
+    tab_chunker_destroy(&read->chunker);
+    base_arena_free(&read->piece);
+    BASE_TRY(reserve(read));
+    read->deadline = tab_call_deadline(read->server, read->call);
+    return BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status run(struct read *read)
 {
     int attempt = 0;
+    BASE_TRY(reserve(read));
     read->at = read->reversed ? read->span_count - 1 : 0;
     /* Below zero `at` wraps around, which ends a reversed read too. */
     while (read->at < read->span_count && read->left != 0) {
@@ -443,7 +522,12 @@ static CH_WAITS struct base_status run(struct read *read)
             ch_yield_if_long();
         if (ch_cancelled()) /* only a wait would notice */
             return ch_outcome_status(CH_CANCELLED, "reading rows");
+        /* A read keeps its grant for the turn, which it cannot use without one. */
+        if (read->needs_grant || (!read->needs_turn && ch_reservation_is_over()))
+            BASE_TRY(reserve_again(read));
         struct base_status status = read_piece(read);
+        if (read->needs_grant && !read->broken)
+            base_status_free(&status);
         if (!base_failed(status) || at != read->at || returned != read->rows_returned) {
             attempt = 0;
             read->deadline = tab_call_deadline(read->server, read->call);
@@ -538,9 +622,6 @@ static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_ca
         tab_filter_clip(read.filter, &read.spans, &read.span_count);
         if (read.spans != unfiltered)
             ch_sim_probe(server->env, "tablet rows narrowed by a regex");
-        tab_chunker_init(&read.chunker);
-        read.chunker.limit =
-            ch_sim_threshold(server->env, "tablet message bytes", 256, read.chunker.limit);
         tab_row_sender_init(&read.sender, &server->large_rows, call,
                             read.hop || ch_call_metadata(call, TAB_ROW_PARTS_KEY).len);
         status = run(&read);

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "chassis/heat.h"
+#include "chassis/reservation.h"
 #include "engine/token.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "metadata/hidden_keys.h"
@@ -161,6 +162,7 @@ static CH_WAITS struct base_status row_matches(struct tab_tablet *tablet, struct
     struct base_status status = BASE_STATUS_OK;
     const tab_subset *subset; /* the cursor holds its schema */
     BASE_TRY(tab_subset_find(tablet->schema, view_name, &subset));
+    tab_reservation_begin(true);
     bool more = tab_cursor_open_row(&cursor, tablet, row, tab_filter_hint(filter, subset)) &&
                 tab_filter_begin(filter, row, ch_random(tablet->store->env), note_match, matched);
     int64_t seen = 0;
@@ -168,7 +170,9 @@ static CH_WAITS struct base_status row_matches(struct tab_tablet *tablet, struct
     while (more && !*matched && !base_failed(status))
         status = tab_filter_step(filter, &cursor.reader, &seen, &more);
     tab_filter_limit(filter, NULL);
-    return tab_cursor_close(&cursor, status);
+    status = tab_cursor_close(&cursor, status);
+    ch_reservation_end();
+    return status;
 }
 
 /* Appends the entries of the list for this outcome; with `edit` NULL it only checks. */
@@ -395,6 +399,7 @@ static CH_WAITS struct base_status modify_row(struct tab_tablet *tablet, const m
     BASE_TRY(plan_steps(tablet->schema, rmw, step));
     struct steps steps = { step, end };
     struct tab_read_hint hint = { .column_cells = 1, .need = steps_need, .self = &steps };
+    tab_reservation_begin(true);
     bool more = tab_cursor_open_row(&cursor, tablet, ch_bytes_of(rmw->row_key), hint) &&
                 tab_row_reader_next_cell(&cursor.reader, &cell);
     int64_t now_us = tab_schema_round(cursor.schema, cursor.reader.now_us);
@@ -416,7 +421,9 @@ static CH_WAITS struct base_status modify_row(struct tab_tablet *tablet, const m
                                   base_buf_bytes(&value));
     }
     base_buf_free(&value);
-    return tab_cursor_close(&cursor, status);
+    status = tab_cursor_close(&cursor, status);
+    ch_reservation_end();
+    return status;
 }
 
 /* Tries once. With `turn` the write takes all the memory for edits that are much larger than their

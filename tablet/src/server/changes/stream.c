@@ -4,6 +4,7 @@
  * A stream follows its tablet to the next server. It is closed when the tablet splits or merges,
  * and when the server that has the client's call stops. */
 #include "chassis/leave.h"
+#include "chassis/reservation.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "metadata/spans.h"
 #include "metadata/times.h"
@@ -240,6 +241,17 @@ static CH_WAITS struct base_status send_close(struct tab_change_reader *reader,
 
 /* ---- a tablet of this server ---- */
 
+/* The messages are copies of the change, which may lie in a memtable. */
+static CH_WAITS struct base_status send_reserved(struct tab_change_reader *reader,
+                                                 struct tab_point point, struct base_bytes entries)
+{
+    size_t bytes = MIN(entries.len, TAB_LARGE_BLOCK);
+    BASE_TRY(tab_claim_take(&reader->claim, bytes));
+    struct base_status status = send_change(reader, point, entries);
+    tab_claim_give(&reader->claim, bytes);
+    return status;
+}
+
 /* Sends the changes that are applied now. It ends early when the tablet has a new view, so that a
  * slow client does not keep old memtables and files, and when its turn at large blocks is over. */
 static CH_WAITS struct base_status send_applied(struct tab_change_reader *reader,
@@ -249,6 +261,7 @@ static CH_WAITS struct base_status send_applied(struct tab_change_reader *reader
     int64_t until_us = MIN(tablet->changes_us, reader->end_us);
     struct tab_loan loan;
     tab_loan_begin(&loan, tablet, reader->call);
+    tab_reservation_begin(false);
     reader->claim = (struct tab_claim){ &tablet->store->shelf.large };
     struct tab_merge *merge = tab_changes_open(tablet, point.time_us, &reader->claim);
     struct base_status status = BASE_STATUS_OK;
@@ -262,9 +275,9 @@ static CH_WAITS struct base_status send_applied(struct tab_change_reader *reader
            tab_change_parse(at->key, &key) && key.timestamp_us <= until_us) {
         point = (struct tab_point){ key.timestamp_us, tab_key_plain(key.row, true, &scratch) };
         if (tab_position_wants(&reader->position, point) && !tab_change_is_note(at->value)) {
-            status = send_change(reader, point, at->value);
+            status = send_reserved(reader, point, at->value);
             stale = tablet->view != loan.view || tablet->state != TAB_SERVING ||
-                    tab_claim_is_over(&reader->claim);
+                    tab_claim_is_over(&reader->claim) || ch_reservation_is_over();
         }
         if (!stale && !base_failed(status))
             tab_merge_next(merge);
@@ -277,6 +290,7 @@ static CH_WAITS struct base_status send_applied(struct tab_change_reader *reader
     ch_count(tablet->store->cursor_entries, tab_merge_moves(merge));
     tab_merge_free(merge);
     tab_claim_end(&reader->claim);
+    ch_reservation_end();
     tab_loan_end(&loan);
     base_buf_free(&scratch);
     return status;

@@ -13,7 +13,7 @@
 typedef Strata__Txlayer__V1__ScanRequest scan_request;
 typedef Strata__Txlayer__V1__ScanReply scan_reply;
 
-enum { MAPPED_ROWS_MAX = 1000, BULK_FACTOR = 4, MAPPED_TIME_DIVISOR = 2 };
+enum { MAPPED_ROWS_MAX = 1000, MAPPED_TIME_DIVISOR = 2 };
 
 /* A get at the page's timestamp, with room for `count` keys. */
 static Strata__Txlayer__V1__GetOp *op_new(const scan_request *request, const scan_reply *reply,
@@ -35,12 +35,15 @@ static void add_key(Strata__Txlayer__V1__GetOp *op, struct base_bytes key, struc
 
 static CH_WAITS struct base_status read_op(struct txn__lead *lead,
                                            const Strata__Txlayer__V1__GetOp *op, bool bulk,
-                                           ch_time deadline, struct base_arena *arena,
+                                           size_t small_bytes, ch_time deadline,
+                                           struct base_arena *arena,
                                            Strata__Txlayer__V1__Value ***values)
 {
     Strata__Txlayer__V1__GetResult result = STRATA__TXLAYER__V1__GET_RESULT__INIT;
-    struct txn__get get = { .op = op, .result = &result, .bulk = bulk };
+    struct txn__get get = { .op = op, .result = &result, .bulk = bulk, .small_bytes = small_bytes };
     txn__read_get(lead, &get, 1, deadline, arena);
+    if (get.too_large && !base_failed(get.status))
+        return base_status_make(BASE_RESOURCE_EXHAUSTED, "the rows are too large for a small read");
     *values = result.values;
     return get.status;
 }
@@ -57,7 +60,7 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
                                          .marker = ch_bytes_of(asked->marker),
                                          .trim = asked->trim,
                                          .invert = asked->invert };
-    size_t factor = request->bulk ? BULK_FACTOR : 1;
+    size_t factor = request->bulk ? TXN__BULK_MAPPED_PAGES : 1;
     struct txn_page run = { 0 };
     if (reply->run.len &&
         base_status_drop(txn__page_of_reply(reply, false, arena, &run)) != BASE_OK)
@@ -75,8 +78,13 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
     }
     ch_time now = ch_now(lead->env);
     ch_time until = now + (deadline - now) / MAPPED_TIME_DIVISOR;
-    if (!op->n_keys ||
-        base_status_drop(read_op(lead, op, request->bulk, until, arena, &reply->mapped)) != BASE_OK)
+    size_t small_bytes = page->small_bytes;
+    if (small_bytes) {
+        small_bytes -= MIN(page->bytes + reply->run.len, small_bytes - 1);
+        op->bytes_max = MIN(op->bytes_max, small_bytes);
+    }
+    if (!op->n_keys || base_status_drop(read_op(lead, op, request->bulk, small_bytes, until, arena,
+                                                &reply->mapped)) != BASE_OK)
         return;
     reply->n_mapped = op->n_keys;
     ch_sim_probe(lead->env, "txlayer mapped rows read");
@@ -97,7 +105,7 @@ struct base_status txn__read_along(struct txn__lead *lead, const scan_request *r
     if (request->common.len)
         add_key(op, ch_bytes_of(request->common), arena);
     if (op->n_keys) {
-        BASE_TRY(read_op(lead, op, false, deadline, arena, &values));
+        BASE_TRY(read_op(lead, op, false, 0, deadline, arena, &values));
         reply->generation = request->with_generation ? values[0] : NULL;
         reply->ended_at =
             request->with_ended && values[ended]->found ? values[ended]->timestamp : 0;

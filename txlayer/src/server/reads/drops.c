@@ -20,8 +20,8 @@ static CH_WAITS struct base_status ended_at(struct txn__tables *tables, struct b
                                        txn__full_key_in(arena, database, TXN__ENDED_KEY) };
     struct txn__seen rows[2];
     size_t got;
-    BASE_TRY(
-        txn__data_get(tables, horizon, keys, 2, TXN_VALUE_MAX, false, deadline, arena, rows, &got));
+    BASE_TRY(txn__data_get(tables, horizon, keys, 2, TXN_VALUE_MAX, 0, false, deadline, arena, rows,
+                           &got));
     if (rows[0].found && !base_take_be64(&rows[0].value, &ended->generation))
         return base_status_make(BASE_DATA_LOSS, "the database's generation does not decode");
     return txn__ended_decode(rows[1].value, arena, ended);

@@ -7,12 +7,15 @@
  * 1. A get that returns OK has read at least one value, so a client that asks again comes to an
  *    end.
  * 2. A get without `bytes_max` (from an older client) is answered whole, or RESOURCE_EXHAUSTED.
- * 3. A get for which the others of its message left no room is told to come again. */
+ * 3. A get for which the others of its message left no room is told to come again.
+ * 4. A get with `small_bytes` has the answer that it would have without them, or is `too_large`. It
+ *    reads hardly more than those bytes to find that out. */
 #include "message.h"
 #include "server/lanes.h"
 #include "server/server.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "chassis/context.h"
 #include "chassis/sim.h"
@@ -33,14 +36,21 @@ struct trip {
     struct base_arena *arena;
     struct missing *missing;
     size_t count, bytes_max;
+    size_t small_bytes; /* of its gets together; 0: one of them takes any size */
+    bool shared;        /* by several gets */
     ch_time deadline;
     struct base_status status;
 };
 
-static size_t budget_of(const struct txn__get *get)
+static size_t asked_bytes(const struct txn__get *get)
 {
     uint64_t max = get->op->bytes_max;
     return max && max < TXN__GET_BYTES_MAX ? (size_t)max : TXN__GET_BYTES_MAX;
+}
+
+static size_t budget_of(const struct txn__get *get)
+{
+    return MIN(asked_bytes(get), get->small_bytes ?: SIZE_MAX);
 }
 
 /* ---- from the table ---- */
@@ -90,8 +100,9 @@ static void run_trip(void *arg)
     ch_count(trip->lead->shard->metrics->table_reads, distinct);
     if (bulk)
         ch_sim_probe(trip->lead->env, "txlayer get bypassed the caches");
-    trip->status = txn__data_get(trip->lead->shard->tables, timestamp, keys, distinct,
-                                 trip->bytes_max, bulk, trip->deadline, trip->arena, seen, &got);
+    trip->status =
+        txn__data_get(trip->lead->shard->tables, timestamp, keys, distinct, trip->bytes_max,
+                      trip->small_bytes, bulk, trip->deadline, trip->arena, seen, &got);
     if (base_failed(trip->status) || trip->lead->closed)
         return;
     for (size_t i = 0, k = 0; i < trip->count; i++) {
@@ -112,9 +123,15 @@ static void run_trip(void *arg)
 /* Counts a trip's values for its gets, or gives them its failure. */
 static void trip_end(struct trip *trip)
 {
+    bool too_large = trip->small_bytes && trip->status.code == BASE_RESOURCE_EXHAUSTED;
     for (size_t m = 0; m < trip->count; m++) {
         struct missing *missing = &trip->missing[m];
         struct txn__get *get = missing->get;
+        if (too_large) {
+            get->crowded_out = trip->shared;
+            get->too_large = get->too_large || !trip->shared;
+            continue;
+        }
         if (base_failed(trip->status) && !base_failed(get->status))
             get->status = base_status_copy(&trip->status);
         if (base_failed(trip->status) || missing->value->unread)
@@ -139,6 +156,28 @@ static size_t trip_bytes(const struct trip *trip, size_t share)
     return bytes < share ? bytes : share;
 }
 
+/* Sets `small_bytes` and `shared`. The keys of a trip's gets are mixed, so each get is marked when
+ * it has been counted. */
+static void trip_limit(struct trip *trip)
+{
+    size_t gets = 0;
+    bool any_size = false;
+    for (size_t i = 0; i < trip->count; i++) {
+        struct txn__get *get = trip->missing[i].get;
+        if (get->counted)
+            continue;
+        get->counted = true;
+        gets++;
+        any_size = any_size || !get->small_bytes;
+        trip->small_bytes += get->small_bytes;
+    }
+    for (size_t i = 0; i < trip->count; i++)
+        trip->missing[i].get->counted = false;
+    trip->shared = gets > 1;
+    if (any_size)
+        trip->small_bytes = 0;
+}
+
 static CH_WAITS void run_trips(struct txn__lead *lead, struct missing *missing, size_t count,
                                size_t bytes_max, ch_time deadline, struct base_arena *arena)
 {
@@ -157,8 +196,10 @@ static CH_WAITS void run_trips(struct txn__lead *lead, struct missing *missing, 
         }
         trips[n - 1].count++;
     }
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         trips[i].bytes_max = trip_bytes(&trips[i], bytes_max / n);
+        trip_limit(&trips[i]);
+    }
     ch_gather_each("txn reads", run_trip, trips, n, sizeof(*trips));
     for (size_t i = 0; i < n; i++)
         trip_end(&trips[i]);
@@ -170,7 +211,9 @@ static CH_WAITS void run_trips(struct txn__lead *lead, struct missing *missing, 
 static bool take(struct txn__get *get, size_t len, size_t *left)
 {
     bool first = get->read == 0, fits = get->bytes + len <= budget_of(get);
-    if (len > *left || (!fits && !first))
+    if (get->small_bytes && first && len > get->small_bytes)
+        get->too_large = true;
+    if (get->too_large || len > *left || (!fits && !first))
         return false;
     get->bytes += len;
     get->read++;
@@ -272,7 +315,7 @@ static size_t wanted(struct missing *missing, size_t count)
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         const struct txn__get *get = missing[i].get;
-        if (!get->read || get->bytes < budget_of(get))
+        if (!get->too_large && (!get->read || get->bytes < budget_of(get)))
             missing[kept++] = missing[i];
     }
     return kept;
@@ -292,15 +335,57 @@ static CH_WAITS void try_alone(struct txn__lead *lead, struct txn__get *get,
         run_trips(lead, own, n, budget_of(get), deadline, arena);
 }
 
+/* The arguments of try_alone, for a fiber. */
+struct alone {
+    struct txn__lead *lead;
+    struct txn__get *get;
+    struct missing *missing;
+    size_t count;
+    ch_time deadline;
+    struct base_arena *arena;
+};
+
+static void run_alone(void *arg)
+{
+    CH_FIBER_ENTRY();
+    const struct alone *alone = arg;
+    try_alone(alone->lead, alone->get, alone->missing, alone->count, alone->deadline, alone->arena);
+}
+
+/* One large value must not make large reads of all gets that shared its trip. They try again side
+ * by side, because their `small_bytes` are reserved. `all` lacks only the get. */
+static CH_WAITS void try_crowded_out(struct txn__get *gets, size_t count, struct alone all)
+{
+    struct alone *each = nullptr;
+    size_t n = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!gets[i].crowded_out)
+            continue;
+        BASE_GROW(all.arena, each, n);
+        each[n] = all;
+        each[n++].get = &gets[i];
+    }
+    if (n)
+        ch_gather_each("txn reads", run_alone, each, n, sizeof(*each));
+}
+
+/* Invariant 4, for a get that has been read. */
+static bool is_too_large(const struct txn__get *get)
+{
+    if (!get->small_bytes)
+        return false;
+    bool cut_short = get->read < get->op->n_keys && get->small_bytes < asked_bytes(get);
+    return get->too_large || cut_short || get->bytes > get->small_bytes;
+}
+
 /* A small task answers less at once, unless a get must have all its values in this message. */
 static size_t message_budget(const struct txn__lead *lead, const struct txn__get *gets,
                              size_t count)
 {
-    size_t share = ch_memory_share(lead->env, 32, TXN__GET_BYTES_MAX);
     for (size_t i = 0; i < count; i++)
         if (!gets[i].op->bytes_max)
             return TXN__GET_BYTES_MAX;
-    return share > TXN_VALUE_MAX ? share : TXN_VALUE_MAX;
+    return txn__get_bytes_max(lead->env);
 }
 
 void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, ch_time deadline,
@@ -318,10 +403,17 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
     missing_count = wanted(missing, missing_count);
     if (missing_count)
         run_trips(lead, missing, missing_count, left, deadline, arena);
+    try_crowded_out(gets, count,
+                    (struct alone){ .lead = lead,
+                                    .missing = missing,
+                                    .count = missing_count,
+                                    .deadline = deadline,
+                                    .arena = arena });
     for (size_t i = 0; i < count; i++)
         bytes += gets[i].bytes;
     for (size_t i = 0; i < count && missing_count && bytes < most; i++)
-        if (!base_failed(gets[i].status) && !gets[i].read && gets[i].op->n_keys) {
+        if (!base_failed(gets[i].status) && !gets[i].too_large && !gets[i].read &&
+            gets[i].op->n_keys) {
             try_alone(lead, &gets[i], missing, missing_count, deadline, arena);
             bytes += gets[i].bytes;
         }
@@ -330,6 +422,8 @@ void txn__read_get(struct txn__lead *lead, struct txn__get *gets, size_t count, 
             continue;
         if (lead->closed)
             gets[i].status = txn__lead_gone(lead);
+        else if (is_too_large(&gets[i]))
+            gets[i].too_large = true;
         else if (gets[i].read != gets[i].op->n_keys && (!gets[i].read || !gets[i].op->bytes_max))
             gets[i].status = base_status_retry_in(
                 base_status_make(BASE_RESOURCE_EXHAUSTED,

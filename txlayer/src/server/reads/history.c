@@ -51,7 +51,7 @@ struct base_status txn__history_at(struct txn__lead *lead, struct base_bytes dat
     struct txn__seen row = { 0 };
     size_t got;
     if (!base_failed(status) && !txn__rows_get(lead->rows, key, at, reading.since, &row)) { /* R3 */
-        status = txn__data_get(lead->shard->tables, at, &key, 1, TXN_VALUE_MAX, false, deadline,
+        status = txn__data_get(lead->shard->tables, at, &key, 1, TXN_VALUE_MAX, 0, false, deadline,
                                &arena, &row, &got);
         if (!base_failed(status) && !lead->closed)
             txn__rows_fill(lead->rows, key, at, &row);

@@ -114,6 +114,9 @@ static CH_WAITS struct base_status read_table(const struct scan *scan, struct tx
     range.bulk = scan->owners.request->bulk;
     range.timestamp = part->timestamp;
     range.bytes_max = scan->page.byte_max - scan->page.bytes;
+    range.small_bytes = scan->page.small_bytes;
+    if (range.small_bytes)
+        range.bytes_max = MIN(range.bytes_max, range.small_bytes);
     range.until = scan->until;
     /* A tombstone matters only if it hides an older row that an owner has told of. */
     range.deletes_from = part->timestamp + 1;
@@ -156,16 +159,25 @@ static void record_gaps(struct scan *scan, const struct txn__part *part, size_t 
     scan->after_gap = sparse;
 }
 
+/* This ends a scan with `small_bytes`, as the table's refusal of a large page does. */
+static struct base_status page_too_large()
+{
+    return base_status_make(BASE_RESOURCE_EXHAUSTED, "the page is too large for a small read");
+}
+
 /* Adds a part's rows to the page, and moves the scan behind them. */
-static void take_part(struct scan *scan, struct txn__part *part, bool by_keys)
+static struct base_status take_part(struct scan *scan, struct txn__part *part, bool by_keys)
 {
     size_t first = scan->page.count;
     txn__merge(part, &scan->page);
+    if (scan->page.too_large) /* the part lacks a live row, so it must record no gap */
+        return page_too_large();
     record_gaps(scan, part, first, by_keys);
     for (size_t i = 0; i < part->recent_count && !scan->busy; i++)
         scan->busy = txn__key_before(part->recent[i].key, part->reached, scan->descending);
     scan->from = base_bytes_dup(scan->page.arena, part->reached);
     scan->looked += part->looks;
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status read_range(struct scan *scan, struct base_arena *scratch)
@@ -185,7 +197,7 @@ static CH_WAITS struct base_status read_range(struct scan *scan, struct base_are
         part.to = txn__place(scratch, part.table[part.count - 1].key, scan->descending, true);
     for (size_t i = 0; i < part.count; i++)
         found += part.table[i].seen.found;
-    take_part(scan, &part, false);
+    BASE_TRY(take_part(scan, &part, false));
     scan->spare = more(scan->spare);
     if (found >= range.found_max) /* if the page still lacks rows, the table lacks deletes */
         scan->found_spare = more(scan->found_spare);
@@ -220,7 +232,7 @@ static CH_WAITS struct base_status read_keys(struct scan *scan, const struct txn
         count = MIN(part.count, count / 2);
         part.to = keys.at[count - 1];
     }
-    take_part(scan, &part, true);
+    BASE_TRY(take_part(scan, &part, true));
     ch_count(scan->lead->shard->metrics->gap_skips, 1);
     ch_sim_probe(scan->lead->env,
                  scan->owners.lane ? "txlayer spread gap skipped" : "txlayer gap skipped");
@@ -354,6 +366,8 @@ static CH_WAITS struct base_status fill_page(struct scan *scan)
                                           .partial = scan->owners.lane != NULL };
     struct txn__page cached = scan->page;
     uint64_t cached_at = txn__pages_get(lead->shard->pages, &asked, &cached);
+    if (cached_at && cached.small_bytes && cached.bytes > cached.small_bytes)
+        return page_too_large();
     if (cached_at) {
         bool taken;
         BASE_TRY(take_cached(scan, &cached, cached_at, &taken));
@@ -405,7 +419,8 @@ static CH_WAITS bool pass_run(struct scan *scan, Strata__Txlayer__V1__ScanReply 
                                            .timestamp = scan->owners.timestamp,
                                            .rows_max = MIN(rows * RUN_DEAD_MAX, scan->looks_max),
                                            .found_max = rows,
-                                           .bytes_max = page->byte_max };
+                                           .bytes_max = page->byte_max,
+                                           .small_bytes = page->small_bytes };
     struct tab_run run;
     if (!request->takes_run || !request->packed || !request->bulk || request->descending ||
         request->count_only || scan->lead->closed || begins_in_large_gaps(scan) ||
@@ -433,7 +448,7 @@ static CH_WAITS struct base_status make_page(struct scan *scan,
     return passed ? BASE_STATUS_OK : fill_page(scan);
 }
 
-struct base_status txn__read_scan(struct txn__lead *lead,
+struct base_status txn__read_scan(struct txn__lead *lead, size_t small_bytes, bool *too_large,
                                   const Strata__Txlayer__V1__ScanRequest *request, ch_time deadline,
                                   struct base_arena *arena, Strata__Txlayer__V1__ScanReply *reply)
 {
@@ -455,7 +470,8 @@ struct base_status txn__read_scan(struct txn__lead *lead,
                   .keys_only = request->keys_only,
                   .byte_max =
                       ch_sim_threshold(lead->env, "txlayer bytes of a page", 1024, TXN__PAGE_BYTES),
-                  .row_max = limit && limit < most ? limit : most },
+                  .row_max = limit && limit < most ? limit : most,
+                  .small_bytes = small_bytes },
     };
     if (TXN__KEY_LEN(request->start) > TXN_KEY_MAX + 1 ||
         TXN__KEY_LEN(request->end) > TXN_KEY_MAX + 1)
@@ -471,7 +487,11 @@ struct base_status txn__read_scan(struct txn__lead *lead,
         status = txn__history_check(lead, database, reading.timestamp, deadline);
     if (!base_failed(status) && !nothing_left(&scan))
         status = make_page(&scan, reply);
-    if (base_failed(status))
+    /* If the table has refused for another reason, the large read will tell it. */
+    *too_large = small_bytes && status.code == BASE_RESOURCE_EXHAUSTED;
+    if (*too_large)
+        base_status_free(&status);
+    if (base_failed(status) || *too_large)
         return status;
     reply->read_at = reading.timestamp;
     reply->more = txn__page_full(&scan.page) || !nothing_left(&scan);
