@@ -73,7 +73,8 @@ static bool grant_try(struct ch__reservation *reservation, size_t left)
     /* No call passes one that waits. So a call cannot get a second grant while it waits for one. */
     if (!bytes || grants->waiting || grants->free.units < bytes + left)
         return false;
-    BASE_ASSERT(ch_sem_try_acquire(&grants->free, bytes));
+    bool acquired = ch_sem_try_acquire(&grants->free, bytes);
+    BASE_ASSERT(acquired);
     grant_hold(reservation);
     return true;
 }

@@ -1,5 +1,6 @@
 // limits.js: every limit with a request that is just within it and one that is just beyond; every error code with a request that ends so.
 const { execFileSync } = require('child_process');
+const { strata, until } = require('../check');
 const { processes } = require('../processes');
 const {
   aggregate, and, assert, begin, call, commit, dbl, ent, error, get, int, key, kind, limit, list, lookup, makeIndex, or, prop, put, refused, run, str, unindexed, upsert, where,
