@@ -71,8 +71,8 @@ static uint32_t machines_with(const struct blk__master *master, struct room room
 
 /* Whether writers should wait until deleted files are freed. If possible, they begin to wait before
  * a disk is down to its reserve. Such a disk gets no new blocks, which is a lag, and a lag keeps
- * the trash for longer. They do so only for much trash, or a little of it could stall them for ever.
- */
+ * the trash for longer. They do so only for much trash, or a little of it could stall them for
+ * ever. */
 static bool is_trash_in_the_way(const struct blk__master *master)
 {
     if (con_log_is_full(master->log))

@@ -448,7 +448,8 @@ static CH_WAITS void overwrite_row(struct ds_api *api, int row)
 }
 
 /* Each byte is written to a log, to a file and by merges, so the trash of a minute is several times
- * the room. All writes must get through. Datastore keeps its old versions, so it gets only as many as fit. */
+ * the room. All writes must get through. Datastore keeps its old versions, so it gets only as many
+ * as fit. */
 static void run_overwrites(void *of_entities)
 {
     CH_FIBER_ENTRY();

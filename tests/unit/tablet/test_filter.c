@@ -484,7 +484,7 @@ Test(filter, literals_are_never_too_complex)
     static const char *const suffixes[] = { "", "\\C*", ".*" };
 
     for (size_t i = 0; i < 3; i++) {
-        enum base_code code = i < 2 ? BASE_OK : BASE_RESOURCE_EXHAUSTED;
+        enum base_code code = i < 2 ? BASE_OK : BASE_FAILED_PRECONDITION;
         struct base_bytes pattern = escaped(id, suffixes[i]);
 
         cr_assert_eq(verdict_on(binary_regex(CASE(VALUE_REGEX_FILTER), pattern), 1, 5 << 20), code);

@@ -1,6 +1,6 @@
 /* error_details.h: errors with details by which Google's clients decide how to go on. The details
- * are a trailer that repeats the code and the text, so the call must end with that status unchanged.
- */
+ * are a trailer that repeats the code and the text, so the call must end with that status
+ * unchanged. */
 #ifndef TAB_ERROR_DETAILS_H
 #define TAB_ERROR_DETAILS_H
 
