@@ -6,7 +6,6 @@
 #include "operations.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "google/firestore/admin/v1/operation.pb-c.h"
@@ -14,7 +13,6 @@
 
 #include "base/codec.h"
 #include "txlayer/listing.h"
-#include "upkeep/upkeep.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
 #define DATABASE(name) GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__##name
@@ -22,17 +20,12 @@
 #define ENABLEMENT(name) \
     GOOGLE__FIRESTORE__ADMIN__V1__DATABASE__POINT_IN_TIME_RECOVERY_ENABLEMENT__##name
 #define RECOVERY(name) ENABLEMENT(POINT_IN_TIME_RECOVERY_##name)
-#define DELTA(name) \
-    GOOGLE__FIRESTORE__ADMIN__V1__FIELD_OPERATION_METADATA__TTL_CONFIG_DELTA__CHANGE_TYPE__##name
 #define LIT(text) BASE_BYTES_LIT(text)
 
 typedef Google__Longrunning__Operation operation;
 typedef Google__Protobuf__FieldMask field_mask;
-typedef Strata__Queryapi__V1__Settings__TimeToLive time_to_live;
-typedef Strata__Queryapi__V1__Settings__FieldIndexes field_indexes;
 
-static const struct base_bytes of_database = { (const uint8_t *)"update-database", 15 },
-                               of_field = { (const uint8_t *)"update-field-", 13 };
+static const struct base_bytes of_database = { (const uint8_t *)"update-database", 15 };
 
 /* ---- names ---- */
 
@@ -84,62 +77,9 @@ struct base_status qry_kind_of(ProtobufCBinaryData name, struct base_bytes *kind
                BASE_FMT(ch_bytes_of(name)));
 }
 
-struct field_of {
-    struct base_bytes kind, property;
-};
-
-static bool is_name(struct base_bytes name)
-{
-    return name.len > 0 && name.len <= QRY_NAME_MAX && !base_bytes_starts_with(name, LIT("__"));
-}
-
-/* All properties of a kind are "*", and those of all kinds are "__default__" and "*". */
-static bool is_wildcard(const struct field_of *field)
-{
-    return base_bytes_eq_str(field->property, "*");
-}
-
-static struct base_status parse_field(ProtobufCBinaryData name, struct base_arena *arena,
-                                      struct field_of *out)
-{
-    struct base_bytes database, rest;
-    if (!qry_cut(ch_bytes_of(name), LIT("/collectionGroups/"), false, &database, &rest) ||
-        !qry_cut(rest, LIT("/fields/"), true, &out->kind, &out->property))
-        return BAD("\"%.*s\" does not name a field: "
-                   "projects/P/databases/D/collectionGroups/KIND/fields/PROPERTY",
-                   BASE_FMT(ch_bytes_of(name)));
-    out->property = qry_unquoted(out->property, arena);
-    bool is_default = is_wildcard(out) && base_bytes_eq_str(out->kind, "__default__");
-    if (!is_default && (!is_name(out->kind) || base_bytes_eq_str(out->kind, "*")))
-        return BAD("\"%.*s\" is no kind that has settings.", BASE_FMT(out->kind));
-    if (!is_name(out->property))
-        return BAD("\"%.*s\" is no property that has settings.", BASE_FMT(out->property));
-    return BASE_STATUS_OK;
-}
-
-static const char *field_name(struct qry_request *request, const struct field_of *field)
-{
-    bool quoted = false;
-    for (size_t i = 0; i < field->property.len && !is_wildcard(field); i++)
-        quoted = quoted || strchr(" .`[]*/\\", field->property.data[i]);
-    struct base_buf text = { 0 };
-    for (size_t i = 0; i < field->property.len; i++) {
-        if (field->property.data[i] == '`' || field->property.data[i] == '\\')
-            base_buf_put_u8(&text, '\\');
-        base_buf_put_u8(&text, field->property.data[i]);
-    }
-    const char *mark = quoted ? "`" : "";
-    const char *name = base_arena_printf(request->arena, "%s/collectionGroups/%.*s/fields/%s%.*s%s",
-                                         qry_database_name(request), BASE_FMT(field->kind), mark,
-                                         BASE_FMT(base_buf_bytes(&text)), mark);
-    base_buf_free(&text);
-    return name;
-}
-
 /* ---- changing ---- */
 
-static CH_WAITS struct base_status read_settings(struct qry_request *request,
-                                                 const qry_settings **settings)
+struct base_status qry_settings_read(struct qry_request *request, const qry_settings **settings)
 {
     struct qry_definitions *definitions;
     BASE_TRY(qry_catalog_reload(request, &definitions));
@@ -187,10 +127,8 @@ struct base_status qry_settings_change(struct qry_request *request, qry_settings
     return status;
 }
 
-/* Whether an update means a field: its mask names it or a part of it. Without a mask, it means the
- * fields that are set. */
-static bool is_meant(const ProtobufCMessage *wanted, const field_mask *mask, const char *name,
-                     struct base_arena *arena)
+bool qry_update_means(const ProtobufCMessage *wanted, const field_mask *mask, const char *name,
+                      struct base_arena *arena)
 {
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(wanted->descriptor, name);
@@ -210,9 +148,8 @@ static bool is_meant(const ProtobufCMessage *wanted, const field_mask *mask, con
     return false;
 }
 
-/* A mask may name fields that only the server sets, but none that do not exist. */
-static struct base_status mask_check(const ProtobufCMessage *wanted, const field_mask *mask,
-                                     struct base_arena *arena)
+struct base_status qry_update_mask_check(const ProtobufCMessage *wanted, const field_mask *mask,
+                                         struct base_arena *arena)
 {
     ProtobufCMessage *scratch = ch_proto_copy(wanted, arena);
     for (size_t i = 0; mask && i < mask->n_paths; i++)
@@ -238,7 +175,7 @@ operation *qry_operation_done(struct qry_request *request, const char *id,
 
 /* ---- databases ---- */
 
-static Google__Protobuf__Duration *seconds(struct base_arena *arena, int64_t count)
+Google__Protobuf__Duration *qry_seconds(struct base_arena *arena, int64_t count)
 {
     Google__Protobuf__Duration *out =
         CH_MESSAGE(arena, Google__Protobuf__Duration, google__protobuf__duration);
@@ -282,7 +219,7 @@ struct base_status qry_database_describe(struct qry_request *request, ADMIN(Data
     ADMIN(Database) * out;
     const qry_settings *settings;
     struct txn_history history;
-    BASE_TRY(read_settings(request, &settings));
+    BASE_TRY(qry_settings_read(request, &settings));
     BASE_TRY(txn_history(request->server->txn, request->database, request->deadline, &history));
     BASE_TRY(kept_read(settings, request->arena, &out));
     out->name = ch_data_str(qry_database_name(request));
@@ -299,7 +236,7 @@ struct base_status qry_database_describe(struct qry_request *request, ADMIN(Data
     out->concurrency_mode = settings->pessimistic ? MODE(PESSIMISTIC) : MODE(OPTIMISTIC);
     out->point_in_time_recovery_enablement =
         history.extended ? RECOVERY(ENABLED) : RECOVERY(DISABLED);
-    out->version_retention_period = seconds(request->arena, (int64_t)history.retention_s);
+    out->version_retention_period = qry_seconds(request->arena, (int64_t)history.retention_s);
     out->earliest_version_time = qry_time_of(request->arena, history.earliest);
     *reply = out;
     return BASE_STATUS_OK;
@@ -429,7 +366,7 @@ struct base_status qry_settings_merge(struct base_bytes *row, const ADMIN(Databa
     struct wanted_database wanted = { database };
     qry_settings *settings;
     for (size_t i = 0; i < SETTABLE; i++)
-        wanted.meant[i] = is_meant(&database->base, NULL, settable[i], arena);
+        wanted.meant[i] = qry_update_means(&database->base, NULL, settable[i], arena);
     BASE_TRY(ch_proto_decode(&strata__queryapi__v1__settings__descriptor, *row, arena,
                              (ProtobufCMessage **)&settings));
     BASE_TRY(set_database(settings, &wanted, arena));
@@ -444,9 +381,9 @@ struct base_status qry_database_configure(struct qry_request *request,
                                       .strict = request->server->client_keys };
     int mode = (int)database->concurrency_mode,
         recovery = (int)database->point_in_time_recovery_enablement;
-    BASE_TRY(mask_check(&database->base, mask, request->arena));
+    BASE_TRY(qry_update_mask_check(&database->base, mask, request->arena));
     for (size_t i = 0; i < SETTABLE; i++)
-        wanted.meant[i] = is_meant(&database->base, mask, settable[i], request->arena);
+        wanted.meant[i] = qry_update_means(&database->base, mask, settable[i], request->arena);
     bool sets_mode = wanted.meant[0], sets_recovery = wanted.meant[1];
     if (sets_mode && mode == MODE(OPTIMISTIC_WITH_ENTITY_GROUPS))
         return base_status_make(BASE_UNIMPLEMENTED,
@@ -471,10 +408,11 @@ static bool releases_data(const ADMIN(UpdateDatabaseRequest) * in, struct base_a
 {
     const ADMIN(Database) *wanted = in->database;
     return (wanted->point_in_time_recovery_enablement == RECOVERY(DISABLED) &&
-            is_meant(&wanted->base, in->update_mask, "point_in_time_recovery_enablement", arena)) ||
+            qry_update_means(&wanted->base, in->update_mask, "point_in_time_recovery_enablement",
+                             arena)) ||
            (wanted->delete_protection_state !=
                 DATABASE(DELETE_PROTECTION_STATE__DELETE_PROTECTION_ENABLED) &&
-            is_meant(&wanted->base, in->update_mask, "delete_protection_state", arena));
+            qry_update_means(&wanted->base, in->update_mask, "delete_protection_state", arena));
 }
 
 struct base_status qry_database_update(struct qry_request *request, void *message, void **reply)
@@ -486,275 +424,6 @@ struct base_status qry_database_update(struct qry_request *request, void *messag
     request->frees = releases_data(in, request->arena);
     BASE_TRY(qry_database_configure(request, in->database, in->update_mask));
     return database_operation(request, reply);
-}
-
-/* ---- fields ---- */
-
-static bool is_of(const time_to_live *policy, const struct field_of *field)
-{
-    return base_bytes_eq(ch_bytes_of(policy->kind), field->kind) &&
-           base_bytes_eq(ch_bytes_of(policy->property), field->property);
-}
-
-static const time_to_live *find(const qry_settings *settings, const struct field_of *field)
-{
-    for (size_t i = 0; i < settings->n_times_to_live; i++)
-        if (is_of(settings->times_to_live[i], field))
-            return settings->times_to_live[i];
-    return NULL;
-}
-
-/* The place of a field's index_config in the settings. Past the last one: it has none. */
-static size_t indexes_find(const qry_settings *settings, const struct field_of *field)
-{
-    size_t i = 0;
-    while (i < settings->n_field_indexes &&
-           !(base_bytes_eq(ch_bytes_of(settings->field_indexes[i]->kind), field->kind) &&
-             base_bytes_eq(ch_bytes_of(settings->field_indexes[i]->property), field->property)))
-        i++;
-    return i;
-}
-
-static ADMIN(Field__IndexConfig) * index_config_of(struct qry_request *request,
-                                                   const struct field_of *field,
-                                                   const qry_settings *settings)
-{
-    size_t at = indexes_find(settings, field);
-    bool own = at < settings->n_field_indexes;
-    ADMIN(Field__IndexConfig) * out;
-    if (!own || base_status_drop(
-                    ch_proto_decode(&google__firestore__admin__v1__field__index_config__descriptor,
-                                    ch_bytes_of(settings->field_indexes[at]->config),
-                                    request->arena, (ProtobufCMessage **)&out)) != BASE_OK)
-        out = CH_MESSAGE(request->arena, ADMIN(Field__IndexConfig),
-                         google__firestore__admin__v1__field__index_config);
-    out->uses_ancestor_config = !own;
-    out->ancestor_field = ch_data_str(base_arena_printf(
-        request->arena, "%s/collectionGroups/__default__/fields/*", qry_database_name(request)));
-    for (size_t i = 0; i < out->n_indexes; i++)
-        out->indexes[i]->state = GOOGLE__FIRESTORE__ADMIN__V1__INDEX__STATE__READY;
-    return out;
-}
-
-static ADMIN(Field) * field_message(struct qry_request *request, const struct field_of *field,
-                                    const qry_settings *settings)
-{
-    struct base_arena *arena = request->arena;
-    const time_to_live *policy = find(settings, field);
-    ADMIN(Field) *out = CH_MESSAGE(arena, ADMIN(Field), google__firestore__admin__v1__field);
-    out->name = ch_data_str(field_name(request, field));
-    out->index_config = index_config_of(request, field, settings);
-    if (!policy)
-        return out;
-    out->ttl_config =
-        CH_MESSAGE(arena, ADMIN(Field__TtlConfig), google__firestore__admin__v1__field__ttl_config);
-    out->ttl_config->state = GOOGLE__FIRESTORE__ADMIN__V1__FIELD__TTL_CONFIG__STATE__ACTIVE;
-    if (policy->offset_s > 0)
-        out->ttl_config->expiration_offset = seconds(arena, policy->offset_s);
-    return out;
-}
-
-static void put_hex(struct base_buf *out, struct base_bytes bytes)
-{
-    for (size_t i = 0; i < bytes.len; i++)
-        base_buf_printf(out, "%02x", bytes.data[i]);
-}
-
-static operation *field_operation(struct qry_request *request, const struct field_of *field,
-                                  const qry_settings *settings)
-{
-    struct base_arena *arena = request->arena;
-    const time_to_live *policy = find(settings, field);
-    ADMIN(FieldOperationMetadata) *metadata =
-        CH_MESSAGE(arena, ADMIN(FieldOperationMetadata),
-                   google__firestore__admin__v1__field_operation_metadata);
-    struct base_buf id = { 0 };
-    metadata->field = ch_data_str(field_name(request, field));
-    metadata->state = GOOGLE__FIRESTORE__ADMIN__V1__OPERATION_STATE__SUCCESSFUL;
-    metadata->ttl_config_delta =
-        CH_MESSAGE(arena, ADMIN(FieldOperationMetadata__TtlConfigDelta),
-                   google__firestore__admin__v1__field_operation_metadata__ttl_config_delta);
-    metadata->ttl_config_delta->change_type = policy ? DELTA(ADD) : DELTA(REMOVE);
-    if (policy && policy->offset_s > 0)
-        metadata->ttl_config_delta->expiration_offset = seconds(arena, policy->offset_s);
-    base_buf_put_bytes(&id, of_field);
-    put_hex(&id, field->kind);
-    base_buf_put_u8(&id, '-');
-    put_hex(&id, field->property);
-    operation *out =
-        qry_operation_done(request, base_bytes_cstr(arena, base_buf_bytes(&id)), &metadata->base,
-                           &field_message(request, field, settings)->base);
-    base_buf_free(&id);
-    return out;
-}
-
-struct base_status qry_field_get(struct qry_request *request, void *message, void **reply)
-{
-    const ADMIN(GetFieldRequest) *in = message;
-    struct field_of field;
-    const qry_settings *settings;
-    BASE_TRY(parse_field(in->name, request->arena, &field));
-    BASE_TRY(read_settings(request, &settings));
-    *reply = field_message(request, &field, settings);
-    return BASE_STATUS_OK;
-}
-
-struct wanted_field {
-    struct field_of field;
-    bool sets_ttl, expires, sets_indexes;
-    int64_t offset_s;
-    const ADMIN(Field__IndexConfig) * indexes; /* NULL: none of its own */
-};
-
-/* Sets a kind's time to live, or takes it away. They stay sorted by kind. */
-static struct base_status set_time_to_live(qry_settings *settings,
-                                           const struct wanted_field *wanted,
-                                           struct base_arena *arena)
-{
-    time_to_live **old = settings->times_to_live,
-                 **new = BASE_NEW_ARRAY(arena, time_to_live *, settings->n_times_to_live + 2);
-    size_t count = 0, i = 0;
-    for (; i < settings->n_times_to_live &&
-           base_bytes_cmp(ch_bytes_of(old[i]->kind), wanted->field.kind) < 0;
-         i++)
-        new[count++] = old[i];
-    bool has = i < settings->n_times_to_live &&
-               base_bytes_eq(ch_bytes_of(old[i]->kind), wanted->field.kind);
-    if (has && !is_of(old[i], &wanted->field)) {
-        if (!wanted->expires)
-            return BASE_STATUS_OK; /* it never had one */
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "Entities of kind \"%.*s\" expire by their property \"%.*s\" "
-                                "already. Only one property of a kind can have a time to live: "
-                                "remove that one first.",
-                                BASE_FMT(wanted->field.kind),
-                                BASE_FMT(ch_bytes_of(old[i]->property)));
-    }
-    if (wanted->expires) {
-        time_to_live *policy =
-            CH_MESSAGE(arena, time_to_live, strata__queryapi__v1__settings__time_to_live);
-        policy->kind = ch_data_of(wanted->field.kind);
-        policy->property = ch_data_of(wanted->field.property);
-        policy->offset_s = wanted->offset_s;
-        new[count++] = policy;
-    }
-    for (i += has; i < settings->n_times_to_live; i++)
-        new[count++] = old[i];
-    if (count > QRY_TIMES_TO_LIVE_MAX)
-        return BAD("A database cannot have more than %d times to live.", QRY_TIMES_TO_LIVE_MAX);
-    settings->times_to_live = new;
-    settings->n_times_to_live = count;
-    return BASE_STATUS_OK;
-}
-
-static void set_indexes(qry_settings *settings, const struct wanted_field *wanted,
-                        struct base_arena *arena)
-{
-    size_t at = indexes_find(settings, &wanted->field), count = 0;
-    field_indexes **all = BASE_NEW_ARRAY(arena, field_indexes *, settings->n_field_indexes + 1);
-    for (size_t i = 0; i < settings->n_field_indexes; i++)
-        if (i != at)
-            all[count++] = settings->field_indexes[i];
-    if (wanted->indexes) {
-        field_indexes *added = all[count++] =
-            CH_MESSAGE(arena, field_indexes, strata__queryapi__v1__settings__field_indexes);
-        added->kind = ch_data_of(wanted->field.kind);
-        added->property = ch_data_of(wanted->field.property);
-        added->config = ch_data_of(ch_proto_bytes(arena, &wanted->indexes->base));
-    }
-    settings->field_indexes = all;
-    settings->n_field_indexes = count;
-}
-
-static struct base_status set_field(qry_settings *settings, const void *arg,
-                                    struct base_arena *arena)
-{
-    const struct wanted_field *wanted = arg;
-    if (wanted->sets_indexes)
-        set_indexes(settings, wanted, arena);
-    if (settings->n_field_indexes > QRY_INDEXES_MAX)
-        return BAD("A database cannot have more than %d fields with an index_config.",
-                   QRY_INDEXES_MAX);
-    return wanted->sets_ttl ? set_time_to_live(settings, wanted, arena) : BASE_STATUS_OK;
-}
-
-struct base_status qry_field_update(struct qry_request *request, void *message, void **reply)
-{
-    const ADMIN(UpdateFieldRequest) *in = message;
-    struct wanted_field wanted = { 0 };
-    const qry_settings *settings;
-    if (!in->field)
-        return BAD("The update names no field.");
-    BASE_TRY(parse_field(in->field->name, request->arena, &wanted.field));
-    BASE_TRY(mask_check(&in->field->base, in->update_mask, request->arena));
-    wanted.sets_ttl = is_meant(&in->field->base, in->update_mask, "ttl_config", request->arena);
-    wanted.sets_indexes =
-        is_meant(&in->field->base, in->update_mask, "index_config", request->arena);
-    if (in->field->index_config && !in->field->index_config->uses_ancestor_config)
-        wanted.indexes = in->field->index_config;
-    for (size_t i = 0; wanted.sets_indexes && wanted.indexes && i < wanted.indexes->n_indexes; i++)
-        BASE_TRY(qry_index_options_check(wanted.indexes->indexes[i]));
-    const ADMIN(Field__TtlConfig) *config = wanted.sets_ttl ? in->field->ttl_config : NULL;
-    wanted.expires = config;
-    if (config && is_wildcard(&wanted.field))
-        return BAD("\"*\" cannot have a time to live: name one property.");
-    if (config && config->expiration_offset) {
-        const Google__Protobuf__Duration *offset = config->expiration_offset;
-        if (offset->seconds < 0 || offset->seconds > INT32_MAX || offset->nanos != 0)
-            return BAD("An expiration_offset is between 0 and %d whole seconds.", INT32_MAX);
-        wanted.offset_s = offset->seconds;
-    }
-    request->frees = wanted.sets_ttl; /* a removal too, because a kind has only one policy */
-    if (wanted.expires)
-        BASE_TRY(qry_upkeep_expires(request));
-    BASE_TRY(qry_settings_change(request, set_field, &wanted));
-    BASE_TRY(read_settings(request, &settings));
-    *reply = field_operation(request, &wanted.field, settings);
-    return BASE_STATUS_OK;
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return base_bytes_cmp(ch_bytes_of((*(ADMIN(Field) *const *)a)->name),
-                          ch_bytes_of((*(ADMIN(Field) *const *)b)->name));
-}
-
-/* A page token is the name of the last field before the page. */
-struct base_status qry_fields_list(struct qry_request *request, void *message, void **reply)
-{
-    const ADMIN(ListFieldsRequest) *in = message;
-    ADMIN(ListFieldsResponse) *out = CH_MESSAGE(request->arena, ADMIN(ListFieldsResponse),
-                                                google__firestore__admin__v1__list_fields_response);
-    struct base_bytes kind;
-    const qry_settings *settings;
-    const struct ch_list_filter filter = { .text = ch_bytes_of(in->filter),
-                                           .type =
-                                               &google__firestore__admin__v1__field__descriptor };
-    BASE_TRY(qry_kind_of(in->parent, &kind));
-    bool all = base_bytes_eq_str(kind, "-") || base_bytes_eq_str(kind, "__default__");
-    BASE_TRY(ch_list_filter_check(&filter));
-    BASE_TRY(read_settings(request, &settings));
-    size_t expiring = settings->n_times_to_live, count = expiring + settings->n_field_indexes;
-    out->fields = BASE_NEW_ARRAY(request->arena, ADMIN(Field) *, count + 1);
-    for (size_t i = 0; i < count; i++) {
-        const time_to_live *policy = i < expiring ? settings->times_to_live[i] : NULL;
-        const field_indexes *own = policy ? NULL : settings->field_indexes[i - expiring];
-        struct field_of field = { ch_bytes_of(policy ? policy->kind : own->kind),
-                                  ch_bytes_of(policy ? policy->property : own->property) };
-        if ((!all && !base_bytes_eq(field.kind, kind)) || (own && find(settings, &field)))
-            continue;
-        ADMIN(Field) *shown = field_message(request, &field, settings);
-        if (base_bytes_cmp(ch_bytes_of(shown->name), ch_bytes_of(in->page_token)) > 0 &&
-            ch_list_filter_matches(&filter, &shown->base))
-            out->fields[out->n_fields++] = shown;
-    }
-    qsort(out->fields, out->n_fields, sizeof(*out->fields), by_name);
-    if (in->page_size > 0 && out->n_fields > (size_t)in->page_size) {
-        out->n_fields = (size_t)in->page_size;
-        out->next_page_token = out->fields[out->n_fields - 1]->name;
-    }
-    *reply = out;
-    return BASE_STATUS_OK;
 }
 
 /* ---- google.longrunning ---- */
@@ -769,37 +438,14 @@ static struct base_bytes id_of(ProtobufCBinaryData name)
 bool qry_is_settings_operation(ProtobufCBinaryData name)
 {
     struct base_bytes id = id_of(name);
-    return base_bytes_eq(id, of_database) || base_bytes_starts_with(id, of_field);
-}
-
-static bool take_hex(struct base_bytes text, struct base_arena *arena, struct base_bytes *out)
-{
-    uint8_t *bytes = base_arena_alloc(arena, text.len / 2 + 1);
-    for (size_t i = 0; i < text.len / 2; i++) {
-        char digits[3] = { (char)text.data[2 * i], (char)text.data[2 * i + 1], 0 }, *end;
-        bytes[i] = (uint8_t)strtoul(digits, &end, 16);
-        if (*end)
-            return false;
-    }
-    *out = base_bytes(bytes, text.len / 2);
-    return text.len % 2 == 0 && text.len > 0;
+    return base_bytes_eq(id, of_database) || base_bytes_starts_with(id, LIT(QRY_FIELD_OPERATION));
 }
 
 struct base_status qry_settings_operation(struct qry_request *request, ProtobufCBinaryData name,
                                           void **reply)
 {
-    struct base_bytes id = id_of(name), kind, property;
-    struct field_of field;
-    const qry_settings *settings;
+    struct base_bytes id = id_of(name);
     if (base_bytes_eq(id, of_database))
         return database_operation(request, reply);
-    id = base_bytes(id.data + of_field.len, id.len - of_field.len);
-    if (!qry_cut(id, LIT("-"), false, &kind, &property) ||
-        !take_hex(kind, request->arena, &field.kind) ||
-        !take_hex(property, request->arena, &field.property))
-        return base_status_make(BASE_NOT_FOUND, "There is no operation %.*s.",
-                                BASE_FMT(ch_bytes_of(name)));
-    BASE_TRY(read_settings(request, &settings));
-    *reply = field_operation(request, &field, settings);
-    return BASE_STATUS_OK;
+    return qry_field_operation(request, name, id, reply);
 }

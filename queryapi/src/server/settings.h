@@ -5,6 +5,7 @@
 
 #include "google/firestore/admin/v1/database.pb-c.h"
 #include "google/firestore/admin/v1/index.pb-c.h"
+#include "google/protobuf/duration.pb-c.h"
 #include "google/protobuf/field_mask.pb-c.h"
 #include "operations.h"
 
@@ -25,6 +26,18 @@ bool qry_cut(struct base_bytes text, struct base_bytes mark, bool last, struct b
 struct base_bytes qry_unquoted(struct base_bytes name, struct base_arena *arena);
 
 /* ---- changing ---- */
+/* A copy of the settings as they are now, in the request's arena. */
+struct base_status qry_settings_read(struct qry_request *request,
+                                     const qry_settings **settings) CH_WAITS BASE_MUST_CHECK;
+/* Whether an update means a field: its mask names it or a part of it. Without a mask, it means the
+ * fields that are set. */
+bool qry_update_means(const ProtobufCMessage *wanted, const Google__Protobuf__FieldMask *mask,
+                      const char *name, struct base_arena *arena);
+/* A mask may name fields that only the server sets, but none that do not exist. */
+struct base_status qry_update_mask_check(const ProtobufCMessage *wanted,
+                                         const Google__Protobuf__FieldMask *mask,
+                                         struct base_arena *arena) BASE_MUST_CHECK;
+Google__Protobuf__Duration *qry_seconds(struct base_arena *arena, int64_t count);
 /* Changes a copy of the settings, which is then stored. It runs again after a conflict. */
 typedef struct base_status qry_settings_fn(qry_settings *settings, const void *wanted,
                                            struct base_arena *arena);
@@ -61,5 +74,9 @@ bool qry_is_settings_operation(ProtobufCBinaryData name);
 /* How that operation stands: it is done. */
 struct base_status qry_settings_operation(struct qry_request *request, ProtobufCBinaryData name,
                                           void **reply) CH_WAITS BASE_MUST_CHECK;
+/* fields.c: the same for an operation whose id begins with this. */
+#define QRY_FIELD_OPERATION "update-field-"
+struct base_status qry_field_operation(struct qry_request *request, ProtobufCBinaryData name,
+                                       struct base_bytes id, void **reply) CH_WAITS BASE_MUST_CHECK;
 
 #endif
