@@ -259,7 +259,8 @@ const sections = {
       assert(replies[0].results.proto_rows_batch.batch_data.includes('1,2,3'));
       same([unprepared[0].metadata, unprepared[1].results.proto_rows_batch], [metadata, replies[0].results.proto_rows_batch]);
     }],
-    ['PrepareQuery ExecuteQuery', 'A query of a table or view that does not exist gets INVALID_ARGUMENT, with `Table not found: NAME`.', async () => {
+    ['PrepareQuery ExecuteQuery', 'A query of a table or view that does not exist gets INVALID_ARGUMENT, with `Table not found: NAME`. A query beyond [its limits](../guide/sql.md#limits) gets that code too.', async () => {
+      await refuses(3, /MiB|too/, () => call('ExecuteQuery', { instance_name: instance, query: "SELECT REPEAT('x', 100000000) AS text" }));
       for (const method of ['PrepareQuery', 'ExecuteQuery'])
         await refuses(3, /^3 INVALID_ARGUMENT: Table not found: no-where$/, () => call(method, { instance_name: instance, query: 'SELECT * FROM `no-where`' }));
     }],
@@ -282,7 +283,10 @@ const sections = {
       same(await read({ table_name: '', authorized_view_name: name }), 'b=2');
       await refuses(7, null, () => write('b', set('y', ''), { authorized_view_name: name }));
       same(ids((await call('ListAuthorizedViews', { parent: table })).authorized_views), ['v']);
-      await deletes('AuthorizedView', name);
+      const large = { parent: table, authorized_view: { subset_view: { row_prefixes: Array.from({ length: 15 }, (_, i) => Buffer.alloc(4000, i)) } } };
+      for (const id of ['a', 'b', 'c', 'd']) await operate('CreateAuthorizedView', { ...large, authorized_view_id: id });
+      await refuses(9, /256 KiB together/, () => call('CreateAuthorizedView', { ...large, authorized_view_id: 'e' }));
+      for (const id of ['a', 'b', 'c', 'd', 'v']) await deletes('AuthorizedView', `${table}/authorizedViews/${id}`);
     }],
     ['GenerateInitialChangeStreamPartitions ReadChangeStream',
       "A table's [change stream](../guide/bigtable.md#change-streams) returns its writes, with one partition for each tablet. A change names the instance's first cluster.", async () => {
