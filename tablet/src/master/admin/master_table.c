@@ -20,9 +20,10 @@ typedef Strata__Tablet__V1__TableMeta table_meta;
 
 enum { TIERED_DAYS_MIN = 30 };
 
-/* What CreateTable and UpdateTable both set, without telling the servers. */
+/* What CreateTable and UpdateTable both set, without telling the servers. `policy_was_stored` says that the backup policy is not a new one. */
 static struct base_status set_settings(struct ch_env *env, table_meta *table,
-                                       const Google__Bigtable__Admin__V2__Table *wanted)
+                                       const Google__Bigtable__Admin__V2__Table *wanted,
+                                       bool policy_was_stored)
 {
     Google__Bigtable__Admin__V2__TieredStorageConfig *tiers = wanted->tiered_storage_config;
     if (tiers && tiers->infrequent_access && tiers->infrequent_access->rule_case &&
@@ -33,7 +34,8 @@ static struct base_status set_settings(struct ch_env *env, table_meta *table,
     table->tiered_storage = tiers;
     table->deletion_protection = wanted->deletion_protection;
     return tab_set_backup_policy(
-        env, table, wanted->automated_backup_config_case ? wanted->automated_backup_policy : NULL);
+        env, table, wanted->automated_backup_config_case ? wanted->automated_backup_policy : NULL,
+        policy_was_stored);
 }
 
 /* ---- CreateTable ---- */
@@ -46,7 +48,7 @@ static int by_bytes(const void *a, const void *b)
 
 static struct base_status plan_table(struct ch_env *env,
                                      const Google__Bigtable__Admin__V2__CreateTableRequest *request,
-                                     struct base_arena *arena, table_meta *table)
+                                     bool restored, struct base_arena *arena, table_meta *table)
 {
     BASE_TRY(tab_check_id("table_id", ch_bytes_of(request->table_id), TAB_TABLE_ID_MAX));
     BASE_TRY(tab_check_parent(ch_bytes_of(request->parent)));
@@ -67,7 +69,7 @@ static struct base_status plan_table(struct ch_env *env,
         BASE_TRY(tab_add_family(table, ch_bytes_of(wanted->column_families[i]->key),
                                 wanted->column_families[i]->value, arena));
     if (wanted) {
-        BASE_TRY(set_settings(env, table, wanted));
+        BASE_TRY(set_settings(env, table, wanted, restored));
         BASE_TRY(tab_set_row_key_schema(table, wanted->row_key_schema, false, arena));
     }
     table->splits = BASE_NEW_ARRAY(arena, ProtobufCBinaryData, request->n_initial_splits);
@@ -97,7 +99,7 @@ static CH_WAITS struct base_status create(
 {
     struct tab_master *master = admin->master;
     table_meta table;
-    BASE_TRY(plan_table(master->env, request, admin->arena, &table));
+    BASE_TRY(plan_table(master->env, request, mark.len > 0, admin->arena, &table));
     BASE_TRY(tab_master_check_level(master, &table));
     if (table.n_splits)
         table.presplit_us = ch_wall_us(master->env);
@@ -325,9 +327,14 @@ static struct base_status update(void *self, table_meta *table, struct base_aren
     Google__Bigtable__Admin__V2__Table *shown = tab_table_reply(table, SCHEMA_VIEW, NULL, 0, arena);
     shown->change_stream_config = NULL; /* the table's own must not be changed in place */
     shown->row_key_schema = NULL;
+    const ProtobufCMessage *policy =
+        table->backup_policy ? ch_proto_copy(&table->backup_policy->base, arena) : nullptr;
     BASE_TRY(tab_apply_mask(&shown->base, &request->table->base, request->update_mask, changeable,
                             arena));
-    BASE_TRY(set_settings(updating->admin->master->env, table, shown));
+    bool same_policy = policy && shown->automated_backup_config_case &&
+                       shown->automated_backup_policy &&
+                       ch_proto_equal(policy, &shown->automated_backup_policy->base);
+    BASE_TRY(set_settings(updating->admin->master->env, table, shown, same_policy));
     if (table->backup_policy)
         tab_backup_worker_wake(updating->admin->master);
     if (tab_mask_has(request->update_mask, "row_key_schema")) {

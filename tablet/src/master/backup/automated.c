@@ -15,7 +15,15 @@ enum { DAYS_MIN = 3, DAYS_MAX = 90, HOT_DAYS_MAX = 10, TABLE_ID_SHOWN = 24 };
 typedef Strata__Tablet__V1__TableMeta table_meta;
 typedef Google__Bigtable__Admin__V2__Table__AutomatedBackupPolicy policy_t;
 
-struct base_status tab_set_backup_policy(struct ch_env *env, table_meta *table, policy_t *policy)
+static bool has_hot_backups(const policy_t *policy)
+{
+    int64_t hot_us = TAB_US_OF(policy->keep_hot_duration);
+    return hot_us >= TAB_DAY_US &&
+           hot_us <= MIN(HOT_DAYS_MAX * TAB_DAY_US, TAB_US_OF(policy->retention_period));
+}
+
+struct base_status tab_set_backup_policy(struct ch_env *env, table_meta *table, policy_t *policy,
+                                         bool was_stored)
 {
     int64_t retention_us = policy ? TAB_US_OF(policy->retention_period) : 0,
             frequency_us = policy ? TAB_US_OF(policy->frequency) : 0,
@@ -37,7 +45,7 @@ struct base_status tab_set_backup_policy(struct ch_env *env, table_meta *table, 
         return base_status_make(
             BASE_INVALID_ARGUMENT,
             "Error in field 'automated_backup_policy.frequency' : must be 24 hours");
-    if (hot_us && (hot_us < TAB_DAY_US || hot_us > MIN(HOT_DAYS_MAX * TAB_DAY_US, retention_us)))
+    if (hot_us && !was_stored && !has_hot_backups(policy))
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'automated_backup_policy.keep_hot_duration' : must "
                                 "be 1 to %d days, and not longer than the retention_period",
@@ -92,8 +100,8 @@ static CH_WAITS struct base_status begin(struct tab_admin *admin, const table_me
     backup.automated = true;
     backup.shown->expire_time = tab_timestamp(
         backup.created_us + TAB_US_OF(table->backup_policy->retention_period), admin->arena);
-    int64_t hot_us = TAB_US_OF(table->backup_policy->keep_hot_duration);
-    if (hot_us) {
+    if (has_hot_backups(table->backup_policy)) {
+        int64_t hot_us = TAB_US_OF(table->backup_policy->keep_hot_duration);
         backup.shown->backup_type = GOOGLE__BIGTABLE__ADMIN__V2__BACKUP__BACKUP_TYPE__HOT;
         backup.shown->hot_to_standard_time =
             tab_timestamp(backup.created_us + hot_us, admin->arena);

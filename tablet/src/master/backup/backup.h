@@ -66,10 +66,11 @@ struct base_status tab_expire_deleted(struct tab_admin *admin, const char *prefi
                                       size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- automated.c ---- */
-/* NULL, an empty policy or a disabled one turns automated backups off. */
+/* NULL, an empty policy or a disabled one turns automated backups off. A policy that `was_stored` may have any keep_hot_duration, because releases up to 1.5.0 did not check it. */
 struct base_status tab_set_backup_policy(
     struct ch_env *env, Strata__Tablet__V1__TableMeta *table,
-    Google__Bigtable__Admin__V2__Table__AutomatedBackupPolicy *policy) BASE_MUST_CHECK;
+    Google__Bigtable__Admin__V2__Table__AutomatedBackupPolicy *policy,
+    bool was_stored) BASE_MUST_CHECK;
 /* When the table's next automated backup is due. INT64_MAX: none is. */
 int64_t tab_backup_due_us(const Strata__Tablet__V1__TableMeta *table);
 /* Begins that backup if it is still due. No request may change a record meanwhile. */

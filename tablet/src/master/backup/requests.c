@@ -355,7 +355,7 @@ static CH_WAITS struct base_status restore(struct tab_admin *admin, struct base_
     table.deletion_protection = settings->deletion_protection;
     BASE_TRY(tab_set_backup_policy(
         admin->master->env, &table,
-        settings->automated_backup_config_case ? settings->automated_backup_policy : NULL));
+        settings->automated_backup_config_case ? settings->automated_backup_policy : NULL, false));
     BASE_TRY(tab_master_check_level(admin->master, &table));
     table.families = without_rules(backup->table, admin->arena);
     return tab_backup_restore(admin, backup, &table, reply);

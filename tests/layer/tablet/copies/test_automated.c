@@ -2,6 +2,7 @@
 #include "copies.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "tablet/damage.h"
+#include "tablet/mark.h"
 
 #define POLICY "'automatedBackupPolicy':{'retentionPeriod':'259200s'}"
 
@@ -97,6 +98,39 @@ static CH_WAITS void settings_story(void)
 Test(automated, a_policy_can_be_disabled_be_hot_and_come_with_a_restore)
 {
     story_run(settings_story, 1, NULL, NULL);
+}
+
+#define TOO_HOT(seconds) \
+    "'automatedBackupPolicy':{'retentionPeriod':'259200s','keepHotDuration':'" seconds "s'}"
+
+/* Release 1.5.0 stored any keep_hot_duration, as a restore does here. */
+static CH_WAITS void stored_story(void)
+{
+    raise_level();
+    delete_table("t");
+    cr_assert_eq(code_of(MASTER(CREATE_UNFINISHED_TABLE),
+                         "{'parent':'" CELL_INSTANCE
+                         "','tableId':'t','mark':'m','table':{" TOO_HOT("1728000") "}}"),
+                 BASE_OK);
+    cr_assert_eq(update("'deletionProtection':true", "deletionProtection"), BASE_OK);
+    cr_assert_eq(update(TOO_HOT("1728000"), "automatedBackupPolicy"), BASE_OK);
+    cr_assert_eq(update(TOO_HOT("1728001"), "automatedBackupPolicy.keepHotDuration"),
+                 BASE_INVALID_ARGUMENT);
+    cr_assert_eq(shown("t")->automated_backup_policy->keep_hot_duration->seconds, 1728000);
+
+    struct ch_naming *naming = cell_naming(cell);
+    struct tab_marking marking = { env, naming, "local", ch_in(env, 60 * CH_S), &arena };
+    struct tab_mark mark;
+    OK(tab_mark_read(marking, BASE_BYTES_LIT(CELL_TABLE), &mark));
+    OK(tab_mark_write(marking, BASE_BYTES_LIT(CELL_TABLE), nullptr, mark.version));
+    ch_naming_free(naming);
+    cr_assert_eq(backups_after(0), 1);
+    cr_assert_null(backups()->backups[0]->hot_to_standard_time, "1.5.0 made no hot backups");
+}
+
+Test(automated, a_policy_of_an_older_release_is_restored_and_hinders_no_update)
+{
+    story_run(stored_story, 1, NULL, NULL);
 }
 
 static const char *damaged;
