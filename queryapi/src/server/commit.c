@@ -129,6 +129,29 @@ static CH_WAITS struct base_status recall_request_time(struct qry_committing *c)
     return BASE_STATUS_OK;
 }
 
+/* Whether the change would have left this row. */
+static bool is_left_right(const struct qry_change *change, const struct txn_value *row)
+{
+    const struct txn_value value = { change->entity != nullptr, change->value };
+    struct qry_stored left, wanted;
+    return !change->written || (base_status_drop(qry_stored_decode(row, &left)) == BASE_OK &&
+                                base_status_drop(qry_stored_decode(&value, &wanted)) == BASE_OK &&
+                                base_bytes_eq(left.entity, wanted.entity));
+}
+
+struct replaying {
+    const struct qry_committing *c;
+    bool *right; /* For each change, whether its row was compared and then dropped. */
+};
+
+/* The rows that a commit has left may be more than a read can keep. */
+static struct base_bytes drop_if_right(void *self, size_t index, const struct txn_value *row)
+{
+    struct replaying *replaying = self;
+    replaying->right[index] = is_left_right(&replaying->c->changes.items[index], row);
+    return replaying->right[index] ? BASE_BYTES_EMPTY : row->value;
+}
+
 /* Makes the writes of a commit that has happened again. The client may have sent another commit in
  * the same transaction. Then some entity was not left as this one would have left it. */
 static CH_WAITS struct base_status replay(struct qry_committing *c)
@@ -136,15 +159,11 @@ static CH_WAITS struct base_status replay(struct qry_committing *c)
     struct qry_request *request = c->request;
     BASE_TRY(recall_request_time(c));
     BASE_TRY(qry_attempt_all(c));
-    BASE_TRY(qry_get_all(request, c->happened_at, c->keys, c->changes.count, request->arena,
-                         c->values, &c->read_at));
+    struct replaying replaying = { c, BASE_NEW_ARRAY(request->arena, bool, c->changes.count) };
+    BASE_TRY(qry_get_trimmed(request, c->happened_at, c->keys, c->changes.count, drop_if_right,
+                             &replaying, request->arena, c->values, &c->read_at));
     for (size_t i = 0; i < c->changes.count; i++) {
-        const struct qry_change *change = &c->changes.items[i];
-        const struct txn_value value = { change->written && change->entity, change->value };
-        struct qry_stored left, wanted;
-        BASE_TRY(qry_stored_decode(&c->values[i], &left));
-        BASE_TRY(qry_stored_decode(&value, &wanted));
-        if (change->written && !base_bytes_eq(left.entity, wanted.entity))
+        if (!replaying.right[i] && !is_left_right(&c->changes.items[i], &c->values[i]))
             return BAD(QRY_OVER);
         ch_yield_if_long();
     }

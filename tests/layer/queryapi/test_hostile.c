@@ -334,6 +334,28 @@ BED_TEST(unindexed_values_of_large_entities_still_count)
         cr_assert_eq(page.rows[i].value.len > HUGE_BYTES, i == HUGE_COUNT - 1, "entity %zu", i + 1);
 }
 
+/* The entities of mutations with a conflict stay, so they are large after the commit too. A commit
+ * that differs in its last entity must still not pass for the one that has happened. */
+BED_TEST(a_commit_of_large_entities_can_be_sent_again)
+{
+    const char *format = "{'transaction':'%s','mutations':[%s,{'upsert':{'key':" KEY_WITH_ID
+                         ",'properties':{'n':{'integerValue':'%d'}}}}]}";
+    const char *stale = "{'delete':" KEY_WITH_ID ",'baseVersion':'5'}";
+    const char *conflicts = TEXT(stale, 1);
+    for (int id = 2; id <= HUGE_COUNT; id++)
+        conflicts = TEXT("%s,%s", conflicts, TEXT(stale, id));
+    put_huge(t);
+    const Google__Datastore__V1__BeginTransactionResponse *begun = bed_call(t, BEGIN, "{}");
+    const char *token = bed_base64(t, begun->transaction);
+    const char *commit = TEXT(format, token, conflicts, HUGE_COUNT + 1, 1);
+    const qry_commit_reply *first = bed_call(t, COMMIT, "%s", commit);
+    const qry_commit_reply *again = bed_call(t, COMMIT, "%s", commit);
+    cr_assert(ch_proto_equal(&first->commit_time->base, &again->commit_time->base));
+    cr_assert(again->mutation_results[0]->conflict_detected);
+    bed_fails(t, COMMIT, BASE_INVALID_ARGUMENT, "no longer valid", "%s",
+              TEXT(format, token, conflicts, HUGE_COUNT + 1, 2));
+}
+
 /* ---- transactions ---- */
 
 /* A token is no secret. A read at a time to come would push the timestamps of the whole shard
