@@ -132,7 +132,7 @@ static CH_WAITS struct base_status recall_request_time(struct qry_committing *c)
 /* Whether the change would have left this row. */
 static bool is_left_right(const struct qry_change *change, const struct txn_value *row)
 {
-    const struct txn_value value = { change->entity != nullptr, change->value };
+    const struct txn_value value = { .found = change->entity != nullptr, .value = change->value };
     struct qry_stored left, wanted;
     return !change->written || (base_status_drop(qry_stored_decode(row, &left)) == BASE_OK &&
                                 base_status_drop(qry_stored_decode(&value, &wanted)) == BASE_OK &&
@@ -159,7 +159,9 @@ static CH_WAITS struct base_status replay(struct qry_committing *c)
     struct qry_request *request = c->request;
     BASE_TRY(recall_request_time(c));
     BASE_TRY(qry_attempt_all(c));
-    struct replaying replaying = { c, BASE_NEW_ARRAY(request->arena, bool, c->changes.count) };
+    struct replaying replaying = { .c = c,
+                                   .right =
+                                       BASE_NEW_ARRAY(request->arena, bool, c->changes.count) };
     BASE_TRY(qry_get_trimmed(request, c->happened_at, c->keys, c->changes.count, drop_if_right,
                              &replaying, request->arena, c->values, &c->read_at));
     for (size_t i = 0; i < c->changes.count; i++) {

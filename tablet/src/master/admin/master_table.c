@@ -20,7 +20,8 @@ typedef Strata__Tablet__V1__TableMeta table_meta;
 
 enum { TIERED_DAYS_MIN = 30 };
 
-/* What CreateTable and UpdateTable both set, without telling the servers. `policy_was_stored` says that the backup policy is not a new one. */
+/* What CreateTable and UpdateTable both set, without telling the servers. `policy_was_stored` says
+ * that the backup policy is not a new one. */
 static struct base_status set_settings(struct ch_env *env, table_meta *table,
                                        const Google__Bigtable__Admin__V2__Table *wanted,
                                        bool policy_was_stored)

@@ -66,7 +66,8 @@ struct base_status tab_expire_deleted(struct tab_admin *admin, const char *prefi
                                       size_t *count) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- automated.c ---- */
-/* NULL, an empty policy or a disabled one turns automated backups off. A policy that `was_stored` may have any keep_hot_duration, because releases up to 1.5.0 did not check it. */
+/* NULL, an empty policy or a disabled one turns automated backups off. A policy that `was_stored`
+ * may have any keep_hot_duration, because releases up to 1.5.0 did not check it. */
 struct base_status tab_set_backup_policy(
     struct ch_env *env, Strata__Tablet__V1__TableMeta *table,
     Google__Bigtable__Admin__V2__Table__AutomatedBackupPolicy *policy,
