@@ -133,7 +133,9 @@ struct base_status qry_get_trimmed(struct qry_request *request, uint64_t timesta
                                    uint64_t *read_at)
 {
     struct qry_server *server = request->server;
-    BASE_TRY(txn_get_some(server->txn, request->database, timestamp, keys, count, QRY_COMMIT_SMALL,
+    size_t small =
+        ch_sim_threshold(server->env, "queryapi bytes of a small get", 64, QRY_COMMIT_SMALL);
+    BASE_TRY(txn_get_some(server->txn, request->database, timestamp, keys, count, small,
                           request->deadline, arena, values, read_at));
     BASE_TRY(qry_memory_count(request, arena->bytes));
     struct large_read read = { .request = request,

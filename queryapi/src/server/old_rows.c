@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "attempts.h"
+#include "chassis/sim.h"
 #include "entity/indexed.h"
 
 enum {
@@ -42,7 +43,10 @@ static CH_WAITS struct base_bytes trim(void *self, size_t index, const struct tx
 {
     struct trimming *trimming = self;
     struct qry_committing *c = trimming->c;
-    if (index >= c->changes.count || row->value.len <= WHOLE_BYTES)
+    struct ch_env *env = c->request->server->env;
+    if (index >= c->changes.count ||
+        row->value.len <=
+            ch_sim_threshold(env, "queryapi bytes of a whole old row", 2, WHOLE_BYTES))
         return row->value;
     if (!trimming->whole_bytes)
         trimming->whole_bytes = whole_bytes_of(c);
@@ -59,6 +63,7 @@ static CH_WAITS struct base_bytes trim(void *self, size_t index, const struct tx
     if (trimmed.len >= row->value.len)
         return row->value;
     c->changes.items[index].trimmed = row->value.len - trimmed.len;
+    ch_sim_probe(env, "queryapi old entity trimmed");
     return trimmed;
 }
 

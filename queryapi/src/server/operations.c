@@ -12,8 +12,6 @@ enum { WAIT_MS = 100 /* between two looks */, PAGE_MAX = 1000 };
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation)
 {
-    if (!ch_list_filter_matches(&list->filter, &operation->base))
-        return;
     BASE_GROW(arena, list->all, list->count);
     list->all[list->count++] = operation;
 }
@@ -108,6 +106,11 @@ struct base_status qry_operation_list(struct qry_request *request, void *message
     if (in->page_token.len == 0)
         BASE_TRY(qry_names_database(in->name) ? qry_firestore_index_operations(request, &list)
                                               : qry_index_operations(request, &list));
+    size_t of_indexes = list.count;
+    list.count = 0;
+    for (size_t i = 0; i < of_indexes; i++)
+        if (ch_list_filter_matches(&list.filter, &list.all[i]->base))
+            list.all[list.count++] = list.all[i];
     BASE_TRY(qry_transfer_operations(request, &list));
     out->operations = list.all;
     out->n_operations = list.count;

@@ -13,12 +13,11 @@
 struct qry_operation_list {
     qry_operation **all;
     size_t count;
-    const char *after; /* only exports and imports with greater ids; "": all */
-    size_t most;       /* of those */
-    const char *next;  /* with which `after` to go on; NULL: that was the last */
-    struct ch_list_filter filter;
+    const char *after;            /* only exports and imports with greater ids; "": all */
+    size_t most;                  /* of those */
+    const char *next;             /* with which `after` to go on; NULL: that was the last */
+    struct ch_list_filter filter; /* Only operations that pass it count for `most`. */
 };
-/* Adds it if the filter lets it pass. */
 void qry_operation_add(struct base_arena *arena, struct qry_operation_list *list,
                        qry_operation *operation);
 
@@ -40,7 +39,7 @@ struct base_status qry_firestore_index_operations(
 /* *out: NULL when there is none of this id. */
 struct base_status qry_transfer_operation(struct qry_request *request, const char *id,
                                           qry_operation **out) CH_WAITS BASE_MUST_CHECK;
-/* Adds a page of those that are remembered, in the order of their ids. */
+/* Adds a page of those that are remembered and pass the filter, in the order of their ids. */
 struct base_status qry_transfer_operations(
     struct qry_request *request, struct qry_operation_list *list) CH_WAITS BASE_MUST_CHECK;
 struct base_status qry_transfer_cancel(struct qry_request *request,

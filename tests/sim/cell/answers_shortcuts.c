@@ -46,6 +46,8 @@ static const char *const shortcuts[] = {
     "txlayer spread guess right",
     "txlayer spread guess wrong",
     "txlayer guess checked by the client",
+    /* It keeps only the indexed values of the entities that it replaces. */
+    "queryapi old entity trimmed",
     /* Its rows reach the table compressed, in parts, and in runs (L6, A1, A7). */
     "txlayer compressed entry taken",
     "txlayer bulk commit delayed",
