@@ -8,6 +8,7 @@ check_library_exists(boost_context jump_fcontext "" HAVE_C_FCONTEXT)
 target_compile_definitions(chassis_fiber PRIVATE $<$<BOOL:${HAVE_C_FCONTEXT}>:HAVE_C_FCONTEXT>)
 target_compile_options(chassis_fiber PRIVATE -g2) # tools/gdb-fibers.py reads these structures.
 strata_part(env PUBLIC_DEPS chassis_fiber chassis_proto DEPS proto_rpc ZLIB::ZLIB)
+set_source_files_properties(src/env/version.c PROPERTIES COMPILE_DEFINITIONS NEWEST_LEVEL="${STRATA_LEVEL}")
 strata_part(obs PUBLIC_DEPS chassis_env DEPS PkgConfig::JANSSON m)
 strata_part(real PUBLIC_DEPS chassis_obs chassis_trust DEPS PkgConfig::GRPC PkgConfig::ABSL PkgConfig::CRYPTO Threads::Threads)
 # gRPC 1.51 has the first function, and 1.83 the second.

@@ -6,6 +6,7 @@
 
 #include <bsd/sys/queue.h>
 
+#include "chassis/version.h"
 #include "strata/chassis/v1/names.pb-c.h"
 #include "strata/chassis/v1/names.strata.h"
 
@@ -502,6 +503,14 @@ void names_double_publish(struct names_double *names, const char *path, const ch
     base_buf_put_str(&node->value, value);
     node->unhealthy = !healthy;
     touch(names, node);
+}
+
+void names_double_level(struct names_double *names, const char *cell, uint32_t level)
+{
+    char path[128], digits[12];
+    snprintf(path, sizeof(path), CH_LEVEL_NAME, cell);
+    snprintf(digits, sizeof(digits), "%u", level);
+    names_double_publish(names, path, digits, true);
 }
 
 void names_double_end_sessions(struct names_double *names)

@@ -26,6 +26,8 @@ void names_double_lead(struct names_double *names, int member, bool hint);
 /* Publishes a task's endpoint. A `value` of NULL takes it back. */
 void names_double_publish(struct names_double *names, const char *path, const char *value,
                           bool healthy);
+/* Sets a cell's feature level. No service starts before its cell has one (chassis/floor.h). */
+void names_double_level(struct names_double *names, const char *cell, uint32_t level);
 void names_double_end_sessions(struct names_double *names);
 
 /* The epoch of a lock, 0 when nobody ever had it. *value gets its holder's value, or NULL. */

@@ -4,11 +4,12 @@
  * change of a format belongs to a feature level. A program reads all levels up to its own, and
  * writes only those up to the cell's:
  *
- *     if (ch_cell_level(env) >= 2)
+ *     if (ch_cell_level(env) >= 8)
  *         write_the_new_way();
  *
- * Only `strata upgrade finish` raises the cell's level. docs/internals/hacking.md says how to
- * change a format. No function here waits. */
+ * No program works in a cell below the floor, so none has to write the formats of those levels.
+ * `strata upgrade finish` and `strata upgrade offline` raise the cell's level.
+ * docs/internals/hacking.md says how to change a format. No function here waits. */
 #ifndef CHASSIS_VERSION_H
 #define CHASSIS_VERSION_H
 
@@ -26,11 +27,16 @@ uint32_t ch_program_level(void);
 /* The name that holds the cell's version, "OLD NEW" during an upgrade; %s is the cell. */
 #define CH_VERSION_NAME "/%s/settings/version"
 
-/* The cell's level, as far as this process has heard. It may be too low for a moment, also after a
- * restart. It is never too high. */
+/* The level of the previous release, from which a cell can upgrade while it serves. */
+enum { CH_LEVEL_FLOOR = 7 };
+/* The cell's level, as far as this process has heard, and at least the floor. It may be too low for
+ * a moment after the level has risen. It is never too high, because a service does not start in a
+ * cell below the floor. */
 uint32_t ch_cell_level(const struct ch_env *env);
 /* The name that holds the cell's level in decimal digits; %s is the cell. Without it: level 1. */
 #define CH_LEVEL_NAME "/%s/settings/level"
+/* The level that a value of that name says. Any other text says level 1. */
+uint32_t ch_level_parse(struct base_bytes value);
 /* Takes note of that name's value. Every service with --names does so by itself. */
 void ch_cell_level_learn(struct ch_env *env, struct base_bytes value);
 

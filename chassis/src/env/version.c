@@ -13,10 +13,10 @@ static uint32_t max(uint32_t a, uint32_t b)
     return a > b ? a : b;
 }
 
-/* A program has its own (cmake/version.c.in); so does a test of a higher level. */
+/* This is a test's stamp. A program has its own (cmake/version.c.in). */
 __attribute__((weak)) const char *ch_stamp(void)
 {
-    return CH_STAMP_MARK "1 unknown";
+    return CH_STAMP_MARK NEWEST_LEVEL " test";
 }
 
 const char *ch_version(void)
@@ -31,7 +31,7 @@ uint32_t ch_program_level(void)
 
 uint32_t ch_cell_level(const struct ch_env *env)
 {
-    return max(env->cell_level, 1);
+    return max(env->cell_level, CH_LEVEL_FLOOR);
 }
 
 struct base_status ch_level_needed(const struct ch_env *env, uint32_t level, const char *what)
@@ -45,16 +45,21 @@ struct base_status ch_level_needed(const struct ch_env *env, uint32_t level, con
         what, level, ch_cell_level(env));
 }
 
-void ch_cell_level_learn(struct ch_env *env, struct base_bytes value)
+uint32_t ch_level_parse(struct base_bytes value)
 {
     uint32_t level = 0;
 
     for (size_t i = 0; i < value.len; i++) {
         if (value.data[i] < '0' || value.data[i] > '9' || i == LEVEL_DIGITS_MAX)
-            return;
+            return 1;
         level = level * 10 + (uint32_t)(value.data[i] - '0');
     }
-    env->cell_level = max(env->cell_level, level);
+    return max(level, 1);
+}
+
+void ch_cell_level_learn(struct ch_env *env, struct base_bytes value)
+{
+    env->cell_level = max(env->cell_level, ch_level_parse(value));
 }
 
 static uint32_t value_level(const ProtobufCFieldDescriptor *field, const void *slot)

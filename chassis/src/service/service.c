@@ -1,8 +1,8 @@
 /* service.c: a daemon's life (see service.h).
  *
- *   flags -> logs, faults, traces -> data dir -> naming -> server -> the cluster's time -> start()
- *   -> listen -> admin port -> serve() -> port file ... until SIGTERM, ch_service_fail or a failure
- *   on the way ...
+ *   flags -> logs, faults, traces -> data dir -> naming -> server -> the cluster's time and
+ *   feature level -> start() -> listen -> admin port -> serve() -> port file ... until SIGTERM,
+ *   ch_service_fail or a failure on the way ...
  *   serve() cancelled -> NOT_SERVING -> retire() -> server drained and gone -> stop() -> admin
  *   port, naming -> exit
  *
@@ -423,6 +423,7 @@ static void addresses_log(const struct ch__service *service)
 static CH_WAITS struct base_status service_up(struct ch__service *service)
 {
     BASE_TRY(ch__time_follow(service));
+    BASE_TRY(ch__level_follow(service));
     /* The settings admit further callers of a client endpoint. A clusteragent does not wait for
      * them, because a recovery calls it while no clustermaster leads. */
     if (*service->common.front && !service->def->reports_clock)
@@ -513,8 +514,6 @@ static CH_WAITS int service_main(struct ch__service *service)
     struct base_status status = tools_start(service);
     if (!base_failed(status))
         status = server_make(service);
-    if (!base_failed(status))
-        status = ch__level_follow(service);
     if (!base_failed(status))
         status = ch__settings_follow(service);
     if (!base_failed(status))

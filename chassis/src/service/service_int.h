@@ -38,7 +38,7 @@ struct ch__service {
     bool exporting;
     struct ch_name_watch *settings; /* NULL: it follows none */
     bool settings_known;            /* it has applied them once */
-    struct ch_cond time_asked, settings_applied;
+    struct ch_cond time_asked, level_heard, settings_applied;
 };
 
 /* ---- cluster_time.c ---- */
@@ -47,7 +47,9 @@ struct ch__service {
 struct base_status ch__time_follow(struct ch__service *service) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- level.c ---- */
-struct base_status ch__level_follow(struct ch__service *service) BASE_MUST_CHECK;
+/* Follows the cluster's feature level from now on, and waits until that is known to be at least the
+ * floor. A lower one fails the service. */
+struct base_status ch__level_follow(struct ch__service *service) CH_WAITS BASE_MUST_CHECK;
 
 /* ---- settings.c ---- */
 struct base_status ch__settings_follow(struct ch__service *service) BASE_MUST_CHECK;

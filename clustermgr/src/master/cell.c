@@ -7,6 +7,7 @@
 #include "chassis/event.h"
 #include "clustermgr/job.h"
 #include "degraded.h"
+#include "level.h"
 #include "master.h"
 #include "redact.h"
 #include "roster.h"

@@ -8,12 +8,13 @@
  * goes on at the next leader, where a watch starts with everything.
  * 3. The leader's own fibers (leases.c, scheduler.c) begin anew with each leadership.
  *
- * The group's first leader creates the cell. */
+ * The group's first leader creates the cell, after it has given it a feature level (level.h). */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "chassis/event.h"
 #include "chassis/log.h"
+#include "level.h"
 #include "roster.h"
 
 enum { RETRY_MS = 200 };
@@ -21,7 +22,12 @@ enum { RETRY_MS = 200 };
 void clu__led(void *self, uint64_t term)
 {
     struct clu_master *master = self;
+    struct base_status refusal = term > 0 ? clu__level_may_lead(master) : BASE_STATUS_OK;
 
+    if (base_failed(refusal)) {
+        ch_service_fail(master->env, refusal);
+        return;
+    }
     if (term > 0)
         ch_event(master->env, CH_LOG_INFO, "this member now leads the cluster, term %" PRIu64,
                  term);
@@ -36,12 +42,17 @@ void clu__led(void *self, uint64_t term)
     ch_cond_broadcast(&master->changed);
 }
 
+static bool may_answer(const struct clu_master *master)
+{
+    return *master->state->cell_id && !clu__level_is_due(master);
+}
+
 struct base_status clu__barrier(struct clu_master *master, struct ch_call *call)
 {
     ch_time deadline = clu__propose_deadline(master, call);
     struct base_status status = con_log_read_barrier(master->log, deadline);
 
-    while (!base_failed(status) && !*master->state->cell_id && master->term > 0) {
+    while (!base_failed(status) && !may_answer(master) && master->term > 0) {
         if (ch_cond_wait(&master->changed, deadline) == CH_CANCELLED)
             status = ch_outcome_status(CH_CANCELLED, "the cluster is being created");
         else if (ch_now(master->env) >= deadline)
@@ -54,7 +65,7 @@ struct base_status clu__barrier(struct clu_master *master, struct ch_call *call)
 
 struct base_status clu__confirm(struct clu_master *master, struct ch_call *call)
 {
-    if (master->term > 0 && *master->state->cell_id && con_log_has_lease(master->log))
+    if (master->term > 0 && may_answer(master) && con_log_has_lease(master->log))
         return BASE_STATUS_OK;
     return clu__barrier(master, call);
 }
@@ -110,17 +121,20 @@ void clu__lead_fiber(void *arg)
     while (!ch_cancelled()) {
         struct base_status status = BASE_STATUS_OK;
 
-        if (master->term > 0 && !*master->state->cell_id) {
-            status = cell_create(master);
-        } else if (master->term > 0 && strcmp(master->state->cell, master->cell) != 0) {
+        if (master->term > 0 && *master->state->cell_id &&
+            strcmp(master->state->cell, master->cell) != 0) {
             ch_service_fail(master->env,
                             base_status_make(BASE_FAILED_PRECONDITION,
                                              "the data is of cluster \"%s\", not of --cell \"%s\"",
                                              master->state->cell, master->cell));
             return;
-        } else if (ch_cond_wait(&master->changed, CH_NEVER) != CH_OK) {
-            return;
         }
+        if (master->term > 0 && clu__level_is_due(master))
+            status = clu__level_raise(master);
+        else if (master->term > 0 && !*master->state->cell_id)
+            status = cell_create(master);
+        else if (ch_cond_wait(&master->changed, CH_NEVER) != CH_OK)
+            return;
         if (!base_failed(status))
             continue;
         if (master->term > 0)

@@ -15,6 +15,7 @@
 #include "chassis/version.h"
 #include "chosen.h"
 #include "degraded.h"
+#include "level.h"
 #include "roster.h"
 #include "scaling/spreader.h"
 #include "scaling/switch.h"
@@ -49,6 +50,9 @@ static const struct ch_config_key keys[] = {
     KEY(found, "found", CH_CONFIG_BOOL, "false",
         "with --members: create the cluster if no member knows of one. Set it on one "
         "member, once"),
+    { "first-level", CH_CONFIG_INT, offsetof(struct clu_master_config, first_level), "0",
+      "feature level of a cluster that this member creates, for tests; 0: the newest", 0,
+      UINT16_MAX },
     KEY(state, "state", CH_CONFIG_STRING, "",
         "etcd://host:port,... that stores the cluster's state; empty: --data-dir"),
     KEY(state_owner, "state-owner", CH_CONFIG_STRING, "",
@@ -58,27 +62,11 @@ static const struct ch_config_key keys[] = {
         "of their holders"),
 };
 
-/* A clustermaster has the cell's feature level in its own state. */
-static void level_learn(struct clu_master *master)
-{
-    char path[CLU_PATH_MAX + 1];
-    uint32_t before = ch_cell_level(master->env);
-
-    snprintf(path, sizeof(path), CH_LEVEL_NAME, master->cell);
-    const struct clu_node *node = clu__node_find(master->state, path);
-    if (node)
-        ch_cell_level_learn(master->env, base_buf_bytes(&node->value));
-    uint32_t level = ch_cell_level(master->env);
-    if (level > before && level > ch_program_level())
-        ch_service_fail(master->env, base_status_wrap(ch_level_readable(level),
-                                                      "the cluster has feature level %u", level));
-}
-
 static void state_changed(void *self)
 {
     struct clu_master *master = self;
 
-    level_learn(master);
+    clu__level_learn(master);
     clu__degraded_follow(master);
     master->metrics.nodes->value = (int64_t)master->state->node_count;
     master->metrics.sessions->value = (int64_t)master->state->session_count;
@@ -245,6 +233,7 @@ static CH_WAITS void master_stop(void *self)
 static struct base_status fibers_start(struct clu_master *master)
 {
     BASE_TRY(ch_gate_spawn(&master->gate, "lead", clu__lead_fiber, master));
+    BASE_TRY(ch_gate_spawn(&master->gate, "level", clu__level_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "log", clu__log_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "leases", clu__leases_fiber, master));
     BASE_TRY(ch_gate_spawn(&master->gate, "degrade", clu__degrade_fiber, master));
@@ -276,6 +265,8 @@ static CH_WAITS struct base_status master_start(const struct ch_service_start *s
     master->state->news = clu__watches_wake;
     master->state->owner = master;
     status = fronts_parse(master);
+    if (!base_failed(status))
+        status = clu__level_admit(master, start->common->data_dir);
     if (!base_failed(status))
         status = log_open(master, start);
     if (!base_failed(status))
@@ -358,17 +349,6 @@ ch_time clu__propose_deadline(struct clu_master *master, struct ch_call *call)
     return deadline < bound ? deadline : bound;
 }
 
-struct base_status clu__level_check(const struct clu_master *master, uint32_t level)
-{
-    if ((level ? level : 1) >= ch_cell_level(master->env))
-        return BASE_STATUS_OK;
-    return base_status_make(
-        BASE_FAILED_PRECONDITION,
-        "the cluster has feature level %u, and this machine's programs have level "
-        "%u: install version %s on it",
-        ch_cell_level(master->env), level, ch_version());
-}
-
 bool clu__stopping(const struct clu_master *master)
 {
     return ch_server_stopping(master->server);
@@ -385,10 +365,7 @@ const char *clu__front_of(const struct clu_master *master, const struct clu_task
         if (*address == ':')
             return task->machine ? base_arena_printf(arena, "%s%s", task->machine->address, address)
                                  : "";
-        bool shares = clu_job_shares_port(task->job->spec) &&
-                      ch_cell_level(master->env) >= CLU_PER_MACHINE_LEVEL;
-
-        return task->index == 0 || shares ? address : "";
+        return task->index == 0 || clu_job_shares_port(task->job->spec) ? address : "";
     }
     return "";
 }

@@ -34,6 +34,7 @@ struct clu_master_config {
     uint64_t snapshot_bytes;
     char *members; /* "127.0.0.1:7340,127.0.0.2:7340": of the group; "": this one alone, for good */
     bool found;
+    int64_t first_level;
     char *state;       /* "etcd://…"; "": in the data folder */
     char *state_owner; /* consensus/etcd.h; "": none */
     char *credentials; /* the folder with the authority's key; "": the cell keeps no roster */
@@ -82,6 +83,8 @@ struct clu_master {
     size_t front_count;
     struct ch_server *server;
     const char *listen;
+    const char *dir;
+    uint32_t level_noted; /* in `dir` (level.h); 0: there is no note */
     struct clu_roster roster;
     char new_ca_key[512]; /* PEM, of a CA that this leader has just made (rotation.h); else "" */
     struct clu_timekeeper clocks;
@@ -121,9 +124,6 @@ struct base_status clu__confirm(struct clu_master *master,
  * NULL. */
 ch_time clu__propose_deadline(struct clu_master *master, struct ch_call *call);
 bool clu__stopping(const struct clu_master *master);
-/* Refuses a machine whose programs, of that feature level, cannot read the cell's data. */
-struct base_status clu__level_check(const struct clu_master *master,
-                                    uint32_t level) BASE_MUST_CHECK;
 /* The front door that a task serves: "host:port" or "". One without a host, ":8081", is at the
  * address of each machine that has a task of the job; another one is served by task 0. */
 const char *clu__front_of(const struct clu_master *master, const struct clu_task *task,

@@ -3,6 +3,7 @@
  * An invitation's secret is nowhere in the cell, only its hash. A caller uses the invitation by
  * deleting its node, so of two callers with the same token only one joins. A new certificate lasts
  * as long as that of the clustermaster's own machine. */
+#include "level.h"
 #include "roster.h"
 
 #include <stdio.h>

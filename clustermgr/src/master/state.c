@@ -405,14 +405,12 @@ const struct clu_pin *clu__task_pin(const struct clu_state *state, const struct 
 
 uint32_t clu__state_level(const struct clu_state *state)
 {
-    char path[CLU_PATH_MAX + 1], text[16];
+    char path[CLU_PATH_MAX + 1];
 
     snprintf(path, sizeof(path), CH_LEVEL_NAME, state->cell);
     const struct clu_node *level = clu__node_find(state, path);
-    if (!level)
-        return 1;
-    snprintf(text, sizeof(text), "%.*s", BASE_FMT(base_buf_bytes(&level->value)));
-    return (uint32_t)strtoul(text, NULL, 10);
+
+    return ch_level_parse(level ? base_buf_bytes(&level->value) : BASE_BYTES_EMPTY);
 }
 
 uint32_t clu__tasks_per_machine(uint32_t level, const struct clu_machine *machine)
