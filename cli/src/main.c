@@ -99,6 +99,8 @@ static CH_WAITS int command_run(struct cli *cli, const struct cli_args *args)
     if ((traits & CLI_CLUSTER && !cli_cell_need(cli)) ||
         ((traits & CLI_SECURED) == CLI_SECURED && !cli_fleet_need(cli)))
         return CLI_USAGE;
+    if (traits & CLI_CLUSTER && cli_exit(cli, cli_floor_check(cli)) != CLI_OK)
+        return CLI_FAILED;
     if ((traits & CLI_KNOWS_LEVEL) == CLI_KNOWS_LEVEL &&
         cli_exit(cli, cli_level_check(cli)) != CLI_OK)
         return CLI_FAILED;

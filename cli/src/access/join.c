@@ -144,6 +144,7 @@ struct base_status cli_cluster_make(struct cli *cli, const struct cli_args *args
                        cli_number(args, "--certificate-lifetime", 0)));
     cli->cell.first_zone = first ? first : cli->cell.cell;
     cli->cell.witness = cli_has(args, "--witness");
+    cli->cell.first_start = cli_first_start_of(cli, args);
     BASE_TRY(cli_machine_settings_write(cli, cli->cell.self, settings));
     return cli_cell_save(cli);
 }

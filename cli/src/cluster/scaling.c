@@ -42,13 +42,6 @@ static CH_WAITS struct base_status show(struct cli *cli)
 
 static CH_WAITS struct base_status turn(struct cli *cli, bool on)
 {
-    struct cli_record record;
-
-    BASE_TRY(cli_record_read(cli, &record));
-    if (on && record.level < CH_SCALING_LEVEL)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "scaling needs feature level %d; run `strata upgrade finish` first",
-                                CH_SCALING_LEVEL);
     BASE_TRY(cli_scaling_set(cli, on));
     return show(cli);
 }

@@ -10,19 +10,18 @@
 
 #include "backup/schedule.h"
 #include "chassis/startup.h"
-#include "chassis/scaling.h"
-#include "chassis/version.h"
 #include "cluster.h"
 #include "access/fleet.h"
 #include "access/machine_settings.h"
 #include "clustermgr/ballast.h"
+#include "common/level.h"
 #include "common/paths.h"
 #include "common/start.h"
 #include "common/web_access.h"
 #include "etcd.h"
-#include "old_cell.h"
 #include "up_jobs.h"
 #include "scaling.h"
+#include "upgrade/offline.h"
 #include "zones/first_shards.h"
 
 enum {
@@ -48,12 +47,11 @@ struct up {
     int wanted_ports[CLI_FRONTS];     /* 0: not given; PORT_ANY */
     int chosen_ports[CLI_FRONTS + 3]; /* nobody listens there yet, so they still look free */
     size_t chosen_count;
-    struct ch_file *ports_lock; /* It is NULL unless this command holds cli_ports_lock. */
-    const char *jobs_dir;
-    const char *size; /* the settings for --cpu and --memory; NULL: neither is given */
+    struct ch_file *ports_lock;   /* It is NULL unless this command holds cli_ports_lock. */
+    struct clu_first_start asked; /* by the flags */
+    const char *size;             /* the settings for --cpu and --memory; NULL: neither is given */
     const struct cli_args *web_access; /* NULL: it has neither of CLI_WEB_ACCESS_FLAGS */
     unsigned choices;                  /* the conditions of job files that flags have chosen */
-    bool founds;                       /* the cell is new, so it has no version to go back to */
     size_t machines_before;            /* how many the cell had; the new ones follow them */
 };
 
@@ -325,7 +323,7 @@ static CH_WAITS struct base_status machines_wait(struct up *up, size_t count)
 
         text = cli_start_no_master(&up->start, cli_machines_list(cli, ASK_MS, &reply));
         if (!text && !cli->cell.founded) { /* nobody may found it again, whatever disk is lost */
-            up->founds = cli->cell.founded = true;
+            cli->cell.founded = true;
             BASE_TRY(cli_cell_save(cli));
         }
         for (size_t i = 0; !text && i < reply->n_machines; i++)
@@ -360,16 +358,39 @@ static CH_WAITS struct base_status machines_run(struct up *up)
 
 /* ---- jobs ---- */
 
+/* The flags that this command lacks are those of the interrupted first start that it completes. */
+static void first_start_plan(struct up *up)
+{
+    struct clu_cluster *cell = &up->cli->cell;
+    struct clu_first_start *asked = &up->asked;
+
+    asked->is_pending = cell->first_start.is_pending || !cell->founded || *cell->first_zone;
+    asked->shards = asked->shards ? asked->shards : cell->first_start.shards;
+    asked->jobs_dir = asked->jobs_dir ? asked->jobs_dir : cell->first_start.jobs_dir;
+    asked->enforce_indexes = asked->enforce_indexes || cell->first_start.enforce_indexes;
+    asked->allow_reset = asked->allow_reset || cell->first_start.allow_reset;
+    if (asked->is_pending)
+        cell->first_start = *asked;
+    up->jobs.of_new_zone = asked->is_pending;
+    up->jobs.shards = asked->shards;
+    up->choices |= (asked->enforce_indexes ? CLU_IF_ENFORCE_INDEXES : 0) |
+                   (asked->allow_reset ? CLU_IF_ALLOW_RESET : 0);
+}
+
 static CH_WAITS struct base_status jobs_submit(struct up *up)
 {
-    if (up->founds)
-        BASE_TRY(cli_level_write(up->cli, ch_program_level()));
-    if (up->founds && !up->cli->cell.emulator && ch_program_level() >= CH_SCALING_LEVEL)
-        BASE_TRY(cli_scaling_set(up->cli, true));
+    struct cli *cli = up->cli;
+
+    BASE_TRY(cli_floor_check(cli));
+    if (up->asked.is_pending && !cli->cell.emulator)
+        BASE_TRY(cli_scaling_set(cli, true));
     if (up->web_access)
-        BASE_TRY(cli_web_access_set(up->cli, up->web_access, up->cli->cell.emulator));
-    up->jobs.of_new_zone = up->founds || *up->cli->cell.first_zone;
-    return cli_up_jobs_submit(up->cli, &up->jobs, up->choices);
+        BASE_TRY(cli_web_access_set(cli, up->web_access, cli->cell.emulator));
+    BASE_TRY(cli_up_jobs_submit(cli, &up->jobs, up->choices));
+    if (!up->asked.is_pending)
+        return BASE_STATUS_OK;
+    cli->cell.first_start = (struct clu_first_start){ .is_pending = false };
+    return cli_cell_save(cli);
 }
 
 static const char *task_text(struct cli *cli, const CLI_PB(Task) * task)
@@ -464,12 +485,11 @@ static CH_WAITS struct base_status fleet_begin(struct up *up)
 
 static CH_WAITS struct base_status up_steps(struct up *up)
 {
-    struct base_status status = cli_up_jobs_load(up->cli, up->jobs_dir, &up->jobs);
+    first_start_plan(up);
+    struct base_status status = cli_up_jobs_load(up->cli, up->asked.jobs_dir, &up->jobs);
 
     if (!base_failed(status) && !cli_init_alive(up->cli, NULL))
         up->ports_lock = cli_ports_lock(up->cli);
-    if (!base_failed(status) && !cli_init_alive(up->cli, NULL) && !cli_is_fleet(up->cli))
-        status = cli_old_directories_restore(up->cli);
     if (!base_failed(status))
         status = cell_plan(up);
     if (!base_failed(status))
@@ -537,9 +557,13 @@ static CH_WAITS int up_run(struct up *up)
     if (recovering)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "a recovery did not finish; strata recover cluster completes it");
-    if (!base_failed(status) && up->jobs.shards && cli_is_fleet(cli) && !*cli->cell.first_zone)
+    if (!base_failed(status) && up->asked.shards && cli_is_fleet(cli) && !*cli->cell.first_zone)
         status = base_status_make(BASE_FAILED_PRECONDITION,
                                   "--shards is for a new cluster, because it cannot change");
+    if (!base_failed(status) && cli->cell_there && !cli_is_fleet(cli) && !*cli->cell.zones)
+        status = cli_offline_if_below_floor(cli);
+    if (!base_failed(status) && cli->cell_there && cli_init_alive(cli, NULL))
+        status = cli_floor_check(cli);
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
 
     if (!base_failed(status))
@@ -547,7 +571,7 @@ static CH_WAITS int up_run(struct up *up)
     if (lock)
         ch_file_close(lock);
     if (base_failed(status)) {
-        bool late = cli->cell.founded && !up->founds && status.code != BASE_CANCELLED &&
+        bool late = cli->cell.founded && !up->asked.is_pending && status.code != BASE_CANCELLED &&
                     (one_machine || up->start.error || ch_now(cli->env) >= up->deadline);
 
         cli_fail(cli, status);
@@ -595,6 +619,7 @@ struct base_status cli_up_for_emulator(struct cli *cli, const struct cli_args *a
     up.web_access = args;
     for (size_t i = 0; i < CLI_FRONTS; i++)
         up.wanted_ports[i] = PORT_ANY;
+    BASE_TRY(cli_offline_for_emulator(cli));
     return up_steps(&up);
 }
 
@@ -612,11 +637,20 @@ static struct up up_of_flags(struct cli *cli, const struct cli_args *args)
 
     up.wanted_ports[0] = port_wanted(args, "--datastore-port");
     up.wanted_ports[1] = port_wanted(args, "--bigtable-port");
-    up.jobs.shards = (unsigned)cli_number(args, "--shards", 0);
-    up.jobs_dir = cli_text(args, "--jobs", NULL);
-    up.choices = (cli_has(args, "--enforce-indexes") ? CLU_IF_ENFORCE_INDEXES : 0) |
-                 (cli_has(args, "--allow-reset") ? CLU_IF_ALLOW_RESET : 0);
+    up.asked = cli_first_start_of(cli, args);
     return up;
+}
+
+/* All zones are upgraded before the first one starts. */
+static CH_WAITS struct base_status zones_upgrade(struct cli *cli)
+{
+    struct ch_file *lock = NULL;
+
+    BASE_TRY(cli_lock(cli, &lock));
+    struct base_status status = cli_offline_if_below_floor(cli);
+
+    ch_file_close(lock);
+    return status;
 }
 
 static CH_WAITS int up_command(struct cli *cli, const struct cli_args *args)
@@ -640,6 +674,8 @@ static CH_WAITS int up_command(struct cli *cli, const struct cli_args *args)
         up.web_access = args;
     if (cli_exit(cli, cli_web_access_check(cli, args)) != CLI_OK)
         return CLI_USAGE;
+    if (cli_has_zones(cli) && cli_exit(cli, zones_upgrade(cli)) != CLI_OK)
+        return CLI_FAILED;
     if (cli_has(args, "--zones") || cli_has_zones(cli))
         return cli_zones_up(cli, args);
     if (cli_has(args, "--zone-delay") || cli_has(args, "--witness"))

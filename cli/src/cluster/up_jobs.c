@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "clustermgr/per_machine.h"
-#include "old_cell.h"
+#include "upgrade/old_cell.h"
 #include "zones/first_shards.h"
 
 /* ---- one file ---- */
@@ -240,8 +240,6 @@ struct base_status cli_up_jobs_submit(struct cli *cli, struct cli_up_jobs *jobs,
             BASE_TRY(jobs->of_new_zone ? cli_first_shards_choose(cli, job->spec, jobs->shards)
                                        : cli_first_shards_check(cli, jobs->shards));
         struct base_status status = cli_job_submit(cli, job->spec);
-        if (serves(job, "console")) /* a clustermaster of version 0.2.0 has no such endpoint */
-            status = base_status_unless(status, BASE_INVALID_ARGUMENT);
         if (status.code == BASE_ALREADY_EXISTS) {
             base_status_free(&status);
             status = job_reconcile(cli, job, &context);

@@ -244,6 +244,7 @@ struct base_status cli_machine_start(
 struct base_status cli_machine_renew(
     struct cli *cli, const struct clu_cluster_machine *machine) CH_WAITS BASE_MUST_CHECK;
 const char *cli_machine_dir(struct cli *cli, const char *machine);
+const char *cli_agent_dir(struct cli *cli, const char *machine);
 
 /* ---- record.c: what the cell's names say about versions ---- */
 struct cli_record {

@@ -18,6 +18,11 @@ const char *cli_machine_dir(struct cli *cli, const char *machine)
     return clu_dir_machine(&dir, machine);
 }
 
+const char *cli_agent_dir(struct cli *cli, const char *machine)
+{
+    return base_arena_printf(&cli->arena, "%s/agent", cli_machine_dir(cli, machine));
+}
+
 static const char *init_path(struct cli *cli)
 {
     return base_arena_printf(&cli->arena, "%s/clusterinit", cli->bin_dir);

@@ -1,4 +1,5 @@
-/* level.h: keeps a command away from a cluster that is newer than the command (ADR 13). */
+/* level.h: keeps a command away from a cluster that is newer than the command, or below its floor
+ * (ADR 13). */
 #ifndef CLI_LEVEL_H
 #define CLI_LEVEL_H
 
@@ -11,5 +12,16 @@
  * main.c calls this for a subcommand with CLI_KNOWS_LEVEL. One that changes data only with certain
  * arguments calls it itself. */
 struct base_status cli_level_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+
+/* FAILED_PRECONDITION: the cluster runs, and is below the floor (chassis/floor.h). It asks the
+ * clustermasters only if this host has no note of the level, and passes if they do not answer soon.
+ * main.c calls this for every subcommand with CLI_CLUSTER. */
+struct base_status cli_floor_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+/* The same for the connected zones. One that does not answer is passed over. */
+struct base_status cli_zones_floor_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+
+/* Asks the process at an address for the highest feature level of its program. */
+struct base_status cli_process_level(struct cli *cli, const char *address,
+                                     uint32_t *level) CH_WAITS BASE_MUST_CHECK;
 
 #endif

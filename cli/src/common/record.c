@@ -40,7 +40,7 @@ struct base_status cli_record_read(struct cli *cli, struct cli_record *record)
 
     BASE_TRY(cli_name_read(cli, base_arena_printf(&cli->arena, CH_LEVEL_NAME, cli->cell.cell),
                            &value, &record->revision));
-    record->level = *value ? (uint32_t)atoi(value) : 1;
+    record->level = ch_level_parse(base_bytes_str(value));
     BASE_TRY(cli_name_read(cli, base_arena_printf(&cli->arena, CH_VERSION_NAME, cli->cell.cell),
                            &value, &record->revision));
     record->settled = strsep(&value, " ");

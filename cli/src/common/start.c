@@ -2,6 +2,8 @@
 #include "start.h"
 
 #include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -321,4 +323,18 @@ struct base_status cli_start_timeout(struct cli_start *start, const char *for_wh
     return base_status_make(ch_cancelled() ? BASE_CANCELLED : BASE_DEADLINE_EXCEEDED,
                             "%s while waiting for %s", ch_cancelled() ? "interrupted" : "timed out",
                             with_error(start, for_what));
+}
+
+struct clu_first_start cli_first_start_of(struct cli *cli, const struct cli_args *args)
+{
+    const char *jobs_dir = cli_text(args, "--jobs", NULL);
+    char whole[PATH_MAX];
+
+    if (jobs_dir && realpath(jobs_dir, whole)) /* Otherwise reading the files reports the error. */
+        jobs_dir = base_arena_strdup(&cli->arena, whole);
+    return (struct clu_first_start){ .is_pending = true,
+                                     .shards = (unsigned)cli_number(args, "--shards", 0),
+                                     .enforce_indexes = cli_has(args, "--enforce-indexes"),
+                                     .allow_reset = cli_has(args, "--allow-reset"),
+                                     .jobs_dir = jobs_dir };
 }

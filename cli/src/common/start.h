@@ -39,4 +39,7 @@ void cli_start_close(struct cli_start *start);
 struct base_status cli_init_start(struct cli *cli, const struct clu_cluster_machine *machine,
                                   struct ch_process **init) CH_WAITS BASE_MUST_CHECK;
 
+/* What the flags of `strata up` or `strata cluster init` ask of a new cluster. */
+struct clu_first_start cli_first_start_of(struct cli *cli, const struct cli_args *args);
+
 #endif

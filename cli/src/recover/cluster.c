@@ -39,15 +39,10 @@ static CH_WAITS struct base_status machines_stop(struct cli *cli)
     return BASE_STATUS_OK;
 }
 
-static const char *agent_dir(struct cli *cli, const char *machine)
-{
-    return base_arena_printf(&cli->arena, "%s/agent", cli_machine_dir(cli, machine));
-}
-
 /* The machine is to run this version, and no task before the new clustermaster assigns it. */
 static CH_WAITS struct base_status agent_reset(struct cli *cli, const char *machine)
 {
-    const char *dir = agent_dir(cli, machine);
+    const char *dir = cli_agent_dir(cli, machine);
     const char *state = base_arena_printf(&cli->arena, "%s/agent-state", dir), *current;
     struct clu_versions versions = clu_versions_of(cli->env, dir, &cli->arena);
     struct clu_package package = { cli->env, &cli->arena, cli->bin_dir };
@@ -68,7 +63,7 @@ static CH_WAITS struct base_status older_versions_replace(struct cli *cli)
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const char *machine = cli->cell.machines[i].name, *current = "";
         struct clu_versions versions =
-            clu_versions_of(cli->env, agent_dir(cli, machine), &cli->arena);
+            clu_versions_of(cli->env, cli_agent_dir(cli, machine), &cli->arena);
 
         if (cli_machine_is_here(cli, machine))
             BASE_TRY(clu_versions_read(&versions, "current", &current));

@@ -163,13 +163,9 @@ static CH_WAITS struct base_status survivors_find(struct cli *cli, struct cli_re
 
 /* ---- the masters' logs ---- */
 
-/* The path of a machine's clustermaster below the machine's directory. */
 static const char *master_directory(struct cli *cli, const char *machine)
 {
-    uint64_t seat = cli_machine_find(cli, machine)->seat;
-
-    return seat > CH_FOUNDER_SEAT ? base_arena_printf(&cli->arena, "master-%" PRIu64, seat)
-                                  : "master";
+    return clu_master_directory(cli_machine_find(cli, machine)->seat, &cli->arena);
 }
 
 static CH_WAITS struct base_status master_find(struct cli *cli, struct clu_recover_options *master)
@@ -180,7 +176,7 @@ static CH_WAITS struct base_status master_find(struct cli *cli, struct clu_recov
     master->dir = base_arena_printf(&cli->arena, "%s/%s", dir, master_directory(cli, machine));
     master->self = cli_master_address(cli, machine);
     master->cell = cli->cell.cell;
-    master->agent_dir = base_arena_printf(&cli->arena, "%s/agent", dir);
+    master->agent_dir = cli_agent_dir(cli, machine);
     if (!cli_is_fleet(cli))
         return BASE_STATUS_OK;
     BASE_TRY(clu_credentials_read(cli->env, cli_path(cli, "credentials"), "roster", &cli->arena,
@@ -320,13 +316,6 @@ static CH_WAITS struct base_status remains_judge(struct cli *cli, const struct c
         return REFUSE("what is left of the clustermaster's log on %s does not say where the tables "
                       "are; " RESTORE,
                       plan->master_logs.newest.machine);
-    if (cli_is_fleet(cli) && plan->master.survivor_count > 1 && plan->level < ch_program_level())
-        return REFUSE("recovery needs feature level %u, and cannot upgrade the other hosts: %sstop "
-                      "them and add them to --lost, which may lose blocks, or " RESTORE,
-                      ch_program_level(),
-                      plan->level >= 5 /* the commands of lower levels can lose all data */
-                          ? "use the command of the release that has the cluster's level, or "
-                          : "");
     if (base_status_drop(bak_plan_decode(
             name_of(cli, remains, base_arena_printf(arena, BAK_SCHEDULE_NAME, cell)),
             name_of(cli, remains, base_arena_printf(arena, BAK_RECORD_NAME, cell)), arena,
@@ -414,6 +403,7 @@ struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
 {
     BASE_TRY(kind_check(cli));
     BASE_TRY(survivors_find(cli, plan));
+    BASE_TRY(cli_hosts_check_level(cli, plan->master.survivors, plan->master.survivor_count));
     BASE_TRY(master_find(cli, &plan->master));
     BASE_TRY(cli_recovery_logs_choose(cli, plan));
     /* With one master of each kind, the cluster has no other way to go on without a machine. */
@@ -482,7 +472,7 @@ void cli_recovery_print(struct cli *cli, const struct cli_recovery *plan)
                plan->master_damage);
     if (plan->lacks_root)
         printf("  It does not say where the tables are. All of them are lost unless the blockstore "
-               "has a copy of that record, as it mostly does from feature level 5 on.\n");
+               "has a copy of that record, as it mostly does.\n");
     if (plan->master_last_us)
         printf("  Its last change is of %s.\n", cli_time_text(cli, (uint64_t)plan->master_last_us));
     printf("  Changes of jobs, settings, administrators and credentials that it lacks are lost. "

@@ -1,10 +1,14 @@
-/* upgrade.c: strata upgrade PACKAGE, rollback, finish and status (docs/operate/upgrade.md). */
+/* upgrade.c: strata upgrade PACKAGE and its verbs (docs/operate/upgrade.md). */
 #include "upgrade.h"
 
 #include <errno.h>
 #include <unistd.h>
 
+#include "chassis/floor.h"
 #include "chassis/levels.h"
+#include "chassis/version.h"
+#include "common/level.h"
+#include "offline.h"
 
 enum { PATIENCE_S = 60, WATCH_S = 3 };
 
@@ -66,7 +70,9 @@ static void summary_print(struct cli_upgrade *upgrade)
             level = survey->units[i].says->level;
     }
     printf("version %s, feature level %u", *version ? version : "?", upgrade->record.level);
-    if (others)
+    if (upgrade->record.level < CH_LEVEL_FLOOR)
+        printf("; this command needs level %d, see strata upgrade offline --help", CH_LEVEL_FLOOR);
+    else if (others)
         printf("; %zu of %zu machines and tasks %s another version (strata upgrade status)", others,
                survey->count, others == 1 ? "runs" : "run");
     else if (*upgrade->record.next)
@@ -183,6 +189,8 @@ static CH_WAITS struct base_status forward(struct cli_upgrade *upgrade, const ch
 
     if (access(path, R_OK) != 0)
         return base_status_errno(errno, path);
+    BASE_TRY(ch_floor_check(record->level)); /* The check of main.c passes without an answer. */
+    BASE_TRY(cli_zones_floor_check(upgrade->cli));
     BASE_TRY(base_status_wrap(cli_roll_ready(upgrade),
                               "an upgrade needs a healthy cluster, or --force"));
     BASE_TRY(cli_deliver(upgrade, path, &version));
@@ -327,5 +335,15 @@ const struct cli_command cli_upgrade_commands[] = {
     { "upgrade finish", NULL, "Keep the new version and raise the feature level", "upgrade finish",
       upgrade_finish, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_YES),
       .details = "It deletes the old binaries, so no rollback is possible afterwards." },
+    { .name = "upgrade offline",
+      .about = "Upgrade a stopped cluster of any release to this one",
+      .example = "upgrade offline",
+      .run = cli_upgrade_offline,
+      .traits = CLI_ALL_ZONES | CLI_THIS_HOST,
+      .flags = CLI_FLAGS(CLI_FLAG_YES),
+      .details =
+          "Stop all machines of all zones, install this release, and run this command on each "
+          "host. Then start the machines. There is no rollback, except to a copy of the stopped "
+          "machines' directories. An interrupted command continues when you run it again." },
     { 0 },
 };

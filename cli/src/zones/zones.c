@@ -62,8 +62,7 @@ static void dir_set(char **dir, const char *to)
     *dir = copy;
 }
 
-/* From the folder of a zone to that of its system. */
-static CH_WAITS void system_enter(struct cli *cli)
+void cli_zones_enter(struct cli *cli)
 {
     if (!cli_has_zones(cli) && base_status_drop(cli_cell_load(cli)) == BASE_OK && *cli->cell.zones)
         dir_set(&cli->dir, dirname(base_arena_strdup(&cli->arena, cli->cell.zones)));
@@ -118,7 +117,7 @@ bool cli_zone_choose(struct cli *cli, const char *name)
     size_t at = 0;
 
     if (name)
-        system_enter(cli);
+        cli_zones_enter(cli);
     else if (!cli_has_zones(cli))
         return true;
     base_status_drop(system_load(cli, &system));
@@ -522,7 +521,7 @@ static CH_WAITS bool system_need(struct cli *cli, struct system *system)
 {
     struct base_status status;
 
-    system_enter(cli);
+    cli_zones_enter(cli);
     status = system_load(cli, system);
     if (!base_failed(status))
         return true;

@@ -31,6 +31,8 @@ bool cli_has_zones(const struct cli *cli);
 /* Makes one of its zones the cell that the command is about: that of the name, or, with NULL, the
  * first one that runs. False, with a message on stderr: there is none of that name. */
 bool cli_zone_choose(struct cli *cli, const char *name) CH_WAITS;
+/* Goes from the folder of a local zone to that of all zones. Any other folder stays. */
+void cli_zones_enter(struct cli *cli) CH_WAITS;
 /* trust.c: finds the directory through which this host manages a zone of the present cluster's
  * system. That is the zone's own directory in a local cluster, and else an administrator's context.
  * NOT_FOUND: this host has none. The command is about the same cluster afterwards. */

@@ -52,6 +52,14 @@ struct clu_endpoint {
     const char *variable; /* "DATASTORE_EMULATOR_HOST" */
     int port;             /* 0: the cluster has no such endpoint */
 };
+/* What the command that created a cluster was asked for. It is kept until the cluster has its jobs,
+ * so that any later `strata up` completes an interrupted first start with the same result. */
+struct clu_first_start {
+    bool is_pending;
+    unsigned shards; /* 0: the default */
+    bool enforce_indexes, allow_reset;
+    const char *jobs_dir; /* absolute; NULL: the default */
+};
 struct clu_cluster {
     char *cell;          /* its name */
     int master_port;     /* of each clustermaster, at its machine's address */
@@ -65,6 +73,7 @@ struct clu_cluster {
     const char *masters[CLU_MASTERS_MAX];
     size_t master_count;
     bool founded;
+    struct clu_first_start first_start;
     char *state; /* "etcd://...": where the state is kept; "": with the clustermasters */
     const char *state_owner;              /* consensus/etcd.h; "": none */
     uint64_t state_generation;            /* on several hosts: etcd_access.h */
@@ -92,6 +101,9 @@ struct base_status clu_cluster_save(const struct clu_dir *dir,
 const struct clu_cluster_machine *clu_cluster_machine(const struct clu_cluster *cluster,
                                                       const char *name);
 bool clu_cluster_has_master(const struct clu_cluster *cluster, const char *machine);
+/* The data directory of a clustermaster, below that of its machine. Each seat has one of its own,
+ * because a member that left its group cannot come back. */
+const char *clu_master_directory(uint64_t seat, struct base_arena *arena);
 /* "127.0.0.1:7340"; the addresses of all clustermasters, with commas between. */
 const char *clu_cluster_master_address(const struct clu_cluster *cluster, const char *machine,
                                        struct base_arena *arena);

@@ -58,6 +58,10 @@ const char *clu_remains_pin(const struct clu_remains *remains, const char *job, 
 /* The machine that follows `after` by name, or with NULL the first one. NULL: there is no more. */
 const char *clu_remains_next_machine(const struct clu_remains *remains, const char *after);
 
+/* The feature level in a clustermaster's log, which is only read. 0: the directory has no log of a
+ * cluster that can be read. */
+uint32_t clu_logged_level(struct ch_env *env, const char *dir, const char *cell) CH_WAITS;
+
 /* A kill leaves the old log or the new one, and a second call does no harm. */
 struct base_status clu_master_recover(
     struct ch_env *env, const struct clu_recover_options *options) CH_WAITS BASE_MUST_CHECK;

@@ -30,7 +30,6 @@ uint64_t clu__init_seat(const struct clu_init *init)
                                                                               : CH_FOUNDER_SEAT;
 }
 
-/* Each seat has a directory of its own, because a member that left its group cannot come back. */
 const char **clu__init_master_argv(const struct clu_init *init, uint64_t seat)
 {
     const char **argv = BASE_NEW_ARRAY(init->dir.arena, const char *, 20);
@@ -48,10 +47,8 @@ const char **clu__init_master_argv(const struct clu_init *init, uint64_t seat)
     argv[n++] = base_arena_printf(init->dir.arena, "--cell=%s", init->cluster.cell);
     argv[n++] = base_arena_printf(init->dir.arena, "--members=%s",
                                   clu_cluster_master_addresses(&init->cluster, init->dir.arena));
-    argv[n++] =
-        seat == CH_FOUNDER_SEAT
-            ? base_arena_printf(init->dir.arena, "--data-dir=%s/master", dir)
-            : base_arena_printf(init->dir.arena, "--data-dir=%s/master-%" PRIu64, dir, seat);
+    argv[n++] = base_arena_printf(init->dir.arena, "--data-dir=%s/%s", dir,
+                                  clu_master_directory(seat, init->dir.arena));
     if (clu_dir_is_multi_host(&init->dir))
         argv[n++] =
             base_arena_printf(init->dir.arena, "--credentials=%s", clu_dir_credentials(&init->dir));

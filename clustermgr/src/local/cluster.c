@@ -5,6 +5,7 @@
  *
  * On several hosts the roster says which machines and clustermasters there are, once it exists. */
 #include <errno.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,6 +96,26 @@ static CH_WAITS struct base_status etcd_apply(const struct clu_dir *dir,
     return status;
 }
 
+static struct clu_first_start first_start_read(const struct clu_dir *dir, const json_t *object)
+{
+    const char *jobs_dir = text_of(dir, object, "jobs");
+
+    return (struct clu_first_start){
+        .is_pending = object != NULL,
+        .shards = (unsigned)json_integer_value(json_object_get(object, "shards")),
+        .enforce_indexes = json_is_true(json_object_get(object, "enforce_indexes")),
+        .allow_reset = json_is_true(json_object_get(object, "allow_reset")),
+        .jobs_dir = *jobs_dir ? jobs_dir : NULL,
+    };
+}
+
+static json_t *first_start_json(const struct clu_first_start *first)
+{
+    return json_pack("{si sb sb ss*}", "shards", (int)first->shards, "enforce_indexes",
+                     first->enforce_indexes, "allow_reset", first->allow_reset, "jobs",
+                     first->jobs_dir);
+}
+
 static struct base_status cluster_read(const struct clu_dir *dir, const json_t *root,
                                        struct clu_cluster *cluster)
 {
@@ -130,6 +151,7 @@ static struct base_status cluster_read(const struct clu_dir *dir, const json_t *
     cluster->emulator = json_is_true(json_object_get(root, "emulator"));
     cluster->sockets = text_of(dir, root, "sockets");
     cluster->founded = json_is_true(json_object_get(root, "founded"));
+    cluster->first_start = first_start_read(dir, json_object_get(root, "first_start"));
     json_array_foreach(masters, i, machine)
     {
         if (cluster->master_count < CLU_MASTERS_MAX && json_string_value(machine))
@@ -207,6 +229,8 @@ struct base_status clu_cluster_save(const struct clu_dir *dir, const struct clu_
 
     if (!cluster->founded)
         BASE_TRY(clu_path_check(dir->path));
+    if (cluster->first_start.jobs_dir)
+        BASE_TRY(clu_path_check(cluster->first_start.jobs_dir));
     if (cluster->emulator)
         BASE_TRY(clu_path_check(cluster->sockets));
     BASE_TRY(clu_sockets_make(dir, cluster));
@@ -225,6 +249,8 @@ struct base_status clu_cluster_save(const struct clu_dir *dir, const struct clu_
                      "zones", cluster->zones, "witness", cluster->witness, "master_port",
                      cluster->master_port, "masters", masters, "founded", cluster->founded, "state",
                      cluster->state, "machines", machines, "fronts", fronts);
+    if (cluster->first_start.is_pending)
+        json_object_set_new(root, "first_start", first_start_json(&cluster->first_start));
     if (*cluster->state_owner)
         json_object_set_new(root, "state_owner", json_string(cluster->state_owner));
     if (cluster->emulator) {
@@ -257,6 +283,11 @@ bool clu_cluster_has_master(const struct clu_cluster *cluster, const char *machi
         if (strcmp(cluster->masters[i], machine) == 0)
             return true;
     return false;
+}
+
+const char *clu_master_directory(uint64_t seat, struct base_arena *arena)
+{
+    return seat > CH_FOUNDER_SEAT ? base_arena_printf(arena, "master-%" PRIu64, seat) : "master";
 }
 
 const char *clu_cluster_master_address(const struct clu_cluster *cluster, const char *machine,

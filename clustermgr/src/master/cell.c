@@ -353,8 +353,9 @@ static CH_WAITS struct base_status report(void *self, struct ch_call *call, cons
     BASE_TRY(report_check(request));
     BASE_TRY(sender_check(call, request->machine->name));
     BASE_TRY(clu__confirm(master, call)); /* a deposed leader must not take reports */
-    BASE_TRY(clu__level_check(master, request->level));
     const char *name = clu_str(arena, request->machine->name);
+
+    BASE_TRY(clu__level_confirm(master, name, request->level));
     struct clu_machine *machine = machine_heard(master, name);
     bool was_up = machine && machine->up;
     struct base_status status = BASE_STATUS_OK;

@@ -8,6 +8,7 @@
 #include "chassis/naming.h"
 #include "chassis/version.h"
 #include "clustermgr/recover.h"
+#include "roster.h"
 
 enum { ASK_OTHERS_MS = 5000 };
 
@@ -23,19 +24,6 @@ static uint32_t stored_level(const struct clu_master *master)
 }
 
 /* ---- the floor ---- */
-
-/* The level in this member's log, which is only read. 0: the log has no cluster, or is in etcd, or
- * cannot be read. Opening the log then decides, and after it clu__level_may_lead. */
-static CH_WAITS uint32_t logged_level(const struct clu_master *master)
-{
-    struct clu_recover_options options = { .dir = master->dir, .cell = master->cell };
-    struct clu_remains remains;
-    bool is_read = base_status_drop(clu_remains_read(master->env, &options, &remains)) == BASE_OK;
-    uint32_t level = is_read && *remains.state->cell_id ? remains.level : 0;
-
-    clu_remains_free(&remains);
-    return level;
-}
 
 /* The level that the group's leader tells. 1: there is none. */
 static CH_WAITS uint32_t told_level(const struct clu_master *master)
@@ -66,8 +54,9 @@ struct base_status clu__level_admit(struct clu_master *master, const char *dir)
     master->level_noted = ch_level_note_read(master->env, dir);
     if (master->level_noted >= CH_LEVEL_FLOOR || !*dir)
         return BASE_STATUS_OK;
-    uint32_t logged = logged_level(master);
+    uint32_t logged = clu_logged_level(master->env, dir, master->cell);
 
+    /* If the log tells nothing, opening it decides, and after that clu__level_may_lead. */
     if (logged == 0 || logged >= CH_LEVEL_FLOOR)
         return BASE_STATUS_OK;
     uint32_t told = told_level(master); /* This member may have missed the rise. */
@@ -96,15 +85,56 @@ bool clu__level_is_due(const struct clu_master *master)
     return due_level(master) > stored_level(master);
 }
 
+static void mark_path(const struct clu_master *master, const char *machine,
+                      char path[CLU_PATH_MAX + 1])
+{
+    snprintf(path, CLU_PATH_MAX + 1, "/%s/" CLU_UNCONFIRMED_FOLDER "/%s", master->cell, machine);
+}
+
+/* The names are copied first, because the state may change during each write. */
+static CH_WAITS struct base_status machines_mark(struct clu_master *master,
+                                                 struct base_arena *arena)
+{
+    const struct ch_roster *roster = &clu__roster(master)->all;
+    const char **names = BASE_NEW_ARRAY(arena, const char *, roster->count + 1);
+    char path[CLU_PATH_MAX + 1];
+    size_t count = 0;
+
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct ch_identity *who = &roster->holders[i].identity;
+
+        if (who->kind == CH_MACHINE && strcmp(who->cell, master->cell) == 0)
+            names[count++] = base_arena_strdup(arena, who->name);
+    }
+    for (size_t i = 0; i < count; i++) {
+        mark_path(master, names[i], path);
+        if (!clu__node_find(master->state, path))
+            BASE_TRY(clu__name_set(master, path, BASE_BYTES_EMPTY, CH_NAME_ANY));
+    }
+    return BASE_STATUS_OK;
+}
+
+/* The level comes last, so that the next leader repeats the other steps if this one fails. */
+static CH_WAITS struct base_status raise_steps(struct clu_master *master, struct base_arena *arena)
+{
+    const char *version = base_arena_printf(arena, CH_VERSION_NAME, master->cell);
+    const char *digits = base_arena_printf(arena, "%u", due_level(master));
+
+    BASE_TRY(machines_mark(master, arena));
+    if (clu__node_find(master->state, version)) /* A rolling upgrade that was begun ends here. */
+        BASE_TRY(clu__name_set(master, version, base_bytes_str(ch_version()), CH_NAME_ANY));
+    return clu__name_set(master, base_arena_printf(arena, CH_LEVEL_NAME, master->cell),
+                         base_bytes_str(digits), CH_NAME_ANY);
+}
+
 struct base_status clu__level_raise(struct clu_master *master)
 {
-    char path[CLU_PATH_MAX + 1], digits[12];
-
     BASE_ASSERT(clu__level_is_due(master));
-    snprintf(path, sizeof(path), CH_LEVEL_NAME, master->cell);
-    snprintf(digits, sizeof(digits), "%u", due_level(master));
-    return base_status_wrap(clu__name_set(master, path, base_bytes_str(digits), CH_NAME_ANY),
-                            "set the feature level");
+    struct base_arena arena = { 0 };
+    struct base_status status = raise_steps(master, &arena);
+
+    base_arena_free(&arena);
+    return base_status_wrap(status, "set the feature level");
 }
 
 /* ---- following ---- */
@@ -142,13 +172,37 @@ void clu__level_fiber(void *arg)
     }
 }
 
-struct base_status clu__level_check(const struct clu_master *master, uint32_t level)
+/* ---- machines ---- */
+
+struct base_status clu__level_confirm(struct clu_master *master, const char *machine,
+                                      uint32_t level)
 {
-    if (level >= ch_cell_level(master->env))
+    char path[CLU_PATH_MAX + 1];
+
+    if (level < ch_cell_level(master->env))
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "the cluster has feature level %u, and this machine's programs "
+                                "have level %u: stop it, install version %s on it, and run strata "
+                                "upgrade offline there",
+                                ch_cell_level(master->env), MAX(level, 1), ch_version());
+    mark_path(master, machine, path);
+    if (!clu__node_find(master->state, path))
         return BASE_STATUS_OK;
-    return base_status_make(
-        BASE_FAILED_PRECONDITION,
-        "the cluster has feature level %u, and this machine's programs have level "
-        "%u: install version %s on it",
-        ch_cell_level(master->env), MAX(level, 1), ch_version());
+    return base_status_unless(clu__name_delete(master, path), BASE_NOT_FOUND);
+}
+
+struct base_status clu__level_caller_check(const struct clu_master *master,
+                                           const struct ch_call *call)
+{
+    struct ch_identity caller = ch_call_identity(call);
+    char path[CLU_PATH_MAX + 1];
+
+    if (caller.kind != CH_MACHINE || strcmp(caller.cell, master->cell) != 0)
+        return BASE_STATUS_OK;
+    mark_path(master, caller.name, path);
+    if (!clu__node_find(master->state, path))
+        return BASE_STATUS_OK;
+    return base_status_make(BASE_UNAVAILABLE,
+                            "machine %s has not reported version %s since the offline upgrade",
+                            caller.name, ch_version());
 }

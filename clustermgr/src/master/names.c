@@ -5,6 +5,7 @@
 
 #include "chassis/tick.h"
 #include "degraded.h"
+#include "level.h"
 #include "master.h"
 #include "redact.h"
 
@@ -53,8 +54,13 @@ static bool is_in(const struct clu_master *master, const char *path, const char 
 static struct base_status write_check(const struct clu_master *master, struct ch_call *call,
                                       ProtobufCBinaryData path)
 {
-    static const char *const kept[] = { "joins",    "keys",  "rotation",
-                                        "settings", "trust", CLU_DEGRADED_FOLDER };
+    static const char *const kept[] = { "joins",
+                                        "keys",
+                                        "rotation",
+                                        "settings",
+                                        "trust",
+                                        CLU_DEGRADED_FOLDER,
+                                        CLU_UNCONFIRMED_FOLDER };
     struct base_arena *arena = ch_call_arena(call);
 
     BASE_TRY(path_check(arena, ch_bytes_of(path)));
@@ -213,6 +219,7 @@ static CH_WAITS struct base_status watch(void *self, struct ch_call *call)
         return base_status_make(BASE_INVALID_ARGUMENT, "Watch takes one request");
     BASE_TRY(read_check(self, call, request->prefix));
     BASE_TRY(clu__barrier(self, call));
+    BASE_TRY(clu__level_caller_check(self, call));
     const char *prefix =
         request->prefix.len > 1 ? clu_str(ch_call_arena(call), request->prefix) : "";
 
@@ -297,6 +304,8 @@ static CH_WAITS struct base_status open_session(void *self, struct ch_call *call
     CLU_NAMES_PB(OpenSessionReply) *reply =
         CLU_NAMES_NEW(arena, OpenSessionReply, open_session_reply);
 
+    BASE_TRY(clu__confirm(master, call));
+    BASE_TRY(clu__level_caller_check(master, call));
     if (request->owner.len > CLU_PATH_MAX)
         return base_status_make(BASE_INVALID_ARGUMENT, "owner: %zu bytes, at most %d",
                                 request->owner.len, CLU_PATH_MAX);

@@ -355,6 +355,19 @@ const char *clu_remains_next_machine(const struct clu_remains *remains, const ch
     return machine ? machine->name : NULL;
 }
 
+uint32_t clu_logged_level(struct ch_env *env, const char *dir, const char *cell)
+{
+    struct clu_recover_options options = { .dir = dir, .cell = cell };
+    struct clu_remains remains;
+    bool is_read = base_status_drop(clu_remains_read(env, &options, &remains)) == BASE_OK;
+    /* A gap may hide the rise of the level, and a newer level makes later entries unreadable. */
+    bool is_sure = is_read ? !remains.has_gap : remains.level > ch_program_level();
+    uint32_t level = is_sure && *remains.state->cell_id ? remains.level : 0;
+
+    clu_remains_free(&remains);
+    return level;
+}
+
 /* ---- the new state ---- */
 
 static bool survives(const struct clu_recover_options *options, const char *machine)

@@ -251,9 +251,9 @@ static CH_WAITS struct base_status join(void *self, struct ch_call *call, const 
     reply->fronts = ch_data_str(master->config->fronts);
     BASE_TRY(clu__confirm(master, call));
     BASE_TRY(invited(master, path, request, arena, &holder));
-    if (request->host.len > 0)
-        BASE_TRY(clu__level_check(master, request->level));
     BASE_TRY(newcomer_check(master, &holder));
+    if (request->host.len > 0)
+        BASE_TRY(clu__level_confirm(master, holder.identity.name, request->level));
     BASE_TRY(sign(master, request->request, &holder, arena, &reply->credentials->certificate));
 
     struct base_status status = clu__name_delete(master, path);

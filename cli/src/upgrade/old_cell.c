@@ -202,10 +202,8 @@ struct placement {
     size_t machine;
 };
 
-static CH_WAITS struct base_status logs_restore(struct cli *cli)
+static CH_WAITS void placements_find(struct cli *cli, struct placement newest[CLI_MACHINES_MAX])
 {
-    struct placement newest[CLI_MACHINES_MAX] = { 0 };
-
     for (size_t i = 0; i < cli->cell.machine_count; i++) {
         const CLI_PB(AgentState) *state = agent_state(cli, i);
 
@@ -221,16 +219,23 @@ static CH_WAITS struct base_status logs_restore(struct cli *cli)
                 *known = (struct placement){ task, i };
         }
     }
-    for (uint32_t i = 0; i < CLI_MACHINES_MAX; i++)
-        if (newest[i].assignment && newest[i].assignment->data == 0) /* it has no pin */
-            BASE_TRY(logs_fetch(cli, newest[i].machine, i));
-    return BASE_STATUS_OK;
 }
 
+/* Only commit e6214b0 left its txservers without a pin. Later agents set a retired directory aside
+ * under the same kind of name, and such a directory must stay out of use. */
 struct base_status cli_old_directories_restore(struct cli *cli)
 {
-    BASE_TRY(renamed_restore(cli));
-    return logs_restore(cli);
+    struct placement newest[CLI_MACHINES_MAX] = { 0 };
+    bool is_old = false;
+
+    placements_find(cli, newest);
+    for (uint32_t i = 0; i < CLI_MACHINES_MAX; i++) {
+        if (!newest[i].assignment || newest[i].assignment->data != 0) /* It has a pin. */
+            continue;
+        is_old = true;
+        BASE_TRY(logs_fetch(cli, newest[i].machine, i));
+    }
+    return is_old ? renamed_restore(cli) : BASE_STATUS_OK;
 }
 
 /* ---- the txserver job ---- */
