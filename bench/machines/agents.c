@@ -2,6 +2,7 @@
  * a real one (clustermgr/src/agent/agent.c), and its times. A task runs once it is assigned. */
 #include <math.h>
 
+#include "chassis/version.h"
 #include "bench.h"
 #include "chassis/config.h"
 #include "clustermgr/doors.h"
@@ -67,7 +68,7 @@ static CLU_PB(ReportRequest) * report_make(const struct agent *agent, struct bas
 {
     CLU_PB(ReportRequest) *report = CLU_NEW(arena, ReportRequest, report_request);
 
-    report->level = LEVEL;
+    report->level = ch_program_level();
     report->machine = agent->self;
     report->n_tasks = agent->assigned ? agent->assigned->n_tasks : 0;
     report->tasks = BASE_NEW_ARRAY(arena, CLU_PB(Task) *, report->n_tasks + 1);

@@ -13,7 +13,6 @@ enum {
     MASTERS = 3,
     MACHINES_MAX = 20000,
     RACK = 40,
-    LEVEL = 2,               /* the feature level that lets a job have a task on each of them */
     AGENTS_A_PROCESS = 1250, /* each has seven fibers */
     STEPS = 8,               /* buckets for each doubling of a latency */
     BUCKETS = 64 * STEPS

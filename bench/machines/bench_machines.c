@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #include "bench.h"
-#include "chassis/version.h"
 #include "clustermgr/job.h"
 
 enum {
@@ -222,7 +221,6 @@ static CH_WAITS void leader_dies(void)
 static int story(struct ch_env *own, void *arg)
 {
     CH_FIBER_ENTRY();
-    CLU_NAMES_PB(SetRequest) *level = CLU_NAMES_NEW(&arena, SetRequest, set_request);
     void *list = CLU_NEW(&arena, ListMachinesRequest, list_machines_request);
 
     env = own;
@@ -231,10 +229,6 @@ static int story(struct ch_env *own, void *arg)
     while (((CLU_PB(ListMachinesReply) *)call(CLU_METHOD(cell, CELL__LIST_MACHINES), list))
                ->n_masters < MASTERS)
         pause_ms(50);
-    level->path = ch_data_str(base_arena_printf(&arena, CH_LEVEL_NAME, "local"));
-    level->value = ch_data_str(base_arena_printf(&arena, "%d", LEVEL));
-    level->expected_version = CH_NAME_ANY;
-    call(CLU_NAMES_METHOD(SET), level);
     ch_leader_set_slack(masters, 2);
     printf("| | Took | Leader's CPU | Its memory | A report: median | p99 "
            "|\n|---|---|---|---|---|---|\n");

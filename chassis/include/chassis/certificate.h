@@ -4,7 +4,7 @@
  * A certificate says who holds it in one URI (SPIFFE):
  *     spiffe://CELL/machine/m7    a machine: all processes on it share this identity
  *     spiffe://CELL/admin/anna    a person, or a tool that acts for one
- *     spiffe://CELL/viewer/bob    a read-only administrator. Up to 1.1.0 this URI names nobody
+ *     spiffe://CELL/viewer/bob    a read-only administrator
  * Only a machine's certificate is valid for a server. It has the DNS name CH_CERTIFICATE_HOST, by
  * which clients check that a server belongs to the cell, whatever its address is. */
 #ifndef CHASSIS_CERTIFICATE_H

@@ -6,7 +6,7 @@
 
 #define CH_CHOSEN_JOB "txserver"
 enum { CH_CHOSEN_LEVEL = 6, CH_CHOSEN_MIN = 3, CH_CHOSEN_MAX = 256 };
-enum { CH_TASK_SILENT_LEVEL = 7 }; /* below it, such a task is CH_TASK_CHOSEN */
+enum { CH_TASK_SILENT_LEVEL = 7 };
 
 /* The txservers write this name. It begins with CH_TASK_CHOSEN or CH_TASK_NONE for each index, as
  * in "+-++", and the rest is their own. The same command adds the new tasks to the job, and stops
@@ -18,7 +18,7 @@ enum { CH_TASK_SILENT_LEVEL = 7 }; /* below it, such a task is CH_TASK_CHOSEN */
  * - the version of the choice that it describes, or 0;
  * - 1 if a further task would find a machine, else 0;
  * - while a task is saturated, the hosts that the tasks use, and one more if an unused one would
- *   relieve it; otherwise 0. Version 1.4.0 counts them at any load;
+ *   relieve it; otherwise 0;
  * - a state for each index. */
 #define CH_OFFER_NAME "/%s/scaling/txserver/offer"
 

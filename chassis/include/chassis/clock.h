@@ -5,7 +5,7 @@
  * ch_wall_us (env.h) gives the host's own clock while that agrees with the cluster's time, and the
  * cluster's time otherwise. A service with --names starts only when it knows the time.
  *
- * A process without a clustermaster, or with one of release 1.1 or earlier, uses its host's clock.
+ * A process without a clustermaster uses its host's clock.
  * All times are microseconds. */
 #ifndef CHASSIS_CLOCK_H
 #define CHASSIS_CLOCK_H

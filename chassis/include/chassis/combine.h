@@ -81,8 +81,7 @@ struct ch_combiner {
     struct ch_env *env;
     struct ch_gate *gate;
     size_t under_way, waiting;
-    ch_time begun;       /* the last message that counts as under way */
-    ch_time alone_until; /* the server knows no shared messages */
+    ch_time begun; /* the last message that counts as under way */
     TAILQ_HEAD(, ch_combined) calls;
     size_t gathering; /* fibers that are about to start a message for the waiting operations */
     bool sharing;     /* the last message had several operations */

@@ -11,7 +11,7 @@
  * run a clustermaster, the line also has that process's port and the seat's number. The holders of
  * other zones are on the roster too.
  *
- * From feature level 4 on, a line may end in a second key while its holder's key is replaced, such
+ * A line may end in a second key while its holder's key is replaced, such
  * as "next:41aa…". Both keys count. The roster then also has the line CH_ROSTER_CHECKS_SERVERS,
  * which tells callers to check servers against it. No function here waits. */
 #ifndef CHASSIS_ROSTER_H

@@ -47,7 +47,7 @@ struct ch_client_options {
     bool outside;    /* the target's addresses are no processes of this cell: plain TCP */
     const char *via; /* for a target of addresses: as in struct ch_resolved; borrowed, outlives
                         the client */
-    bool carried;    /* frequent unary calls reuse streams, from feature level 4 on */
+    bool carried;    /* frequent unary calls reuse streams */
     const char *ca;  /* with `outside`: TLS, trusting these certificates (PEM); borrowed as `via` */
     const char *client_pem; /* with `ca`: a client certificate and its key; borrowed as `via` */
     /* With `ca`; borrowed as `via`. No client uses the proxy that the environment names. */
@@ -104,10 +104,9 @@ struct base_status ch_client_call(struct ch_client *client, const struct ch_meth
                                   const void *request, struct ch_call_options *options,
                                   struct base_arena *arena, void **reply) CH_WAITS BASE_MUST_CHECK;
 
-/* Returns the reason that a peer has named (base_reason_name). Versions up to 1.1.0 name none, so
- * an empty `name` has the reason read from `text`. The calls above do this for their status; these
- * two functions are for failures that travel inside a reply. */
-enum base_reason ch_reason_received(struct base_bytes name, const char *text);
+/* Returns the reason that a peer has named (base_reason_name). The calls above do this for their
+ * status; these two functions are for failures that travel inside a reply. */
+enum base_reason ch_reason_received(struct base_bytes name);
 /* The same for a status made from a peer's code and text. A status that has a reason keeps it. */
 struct base_status ch_status_received(struct base_status status,
                                       struct base_bytes name) BASE_MUST_CHECK;

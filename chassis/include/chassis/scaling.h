@@ -46,7 +46,7 @@ bool ch_share_cores(const char *a, const char *b);
 #define CH_SCALING_STATE_NAME "/%s/scaling/state"
 #define CH_SCALING_OFF "off" /* any other reason is a pause */
 #define CH_SCALING_ACTIVE "active"
-/* The operator's switch, "on" or "off". Scaling is off without it, and below the feature level. */
+/* The operator's switch, "on" or "off". Scaling is off without it. */
 #define CH_SCALING_SWITCH_NAME "/%s/settings/scaling"
 enum { CH_SCALING_LEVEL = 6 };
 /* A job's own master asks for at least N tasks by writing "N reason"; the second %s is the job. The

@@ -15,13 +15,12 @@
 #include "chassis/log.h"
 #include "chassis/metrics.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "env/env_int.h"
 
 #define TROUBLE "the audit log"
 #define TROUBLE_LOST "audit records are lost"
 
-enum { LEVEL = 4, WHY_MAX = 200 };
+enum { WHY_MAX = 200 };
 static const ch_time RETRY_AFTER = 500 * CH_MS, STOP_WAIT = CH_S, LOST_SHOWN = 3600 * CH_S;
 
 struct waiting {
@@ -176,15 +175,12 @@ static CH_WAITS struct base_status batch_send(struct audit *audit)
     return status;
 }
 
-/* Takes the status. The clustermaster says whether the cluster has a log yet, because this process
- * may hear of the feature level late. */
+/* Takes the status. */
 static void batch_settle(struct audit *audit, struct base_status status)
 {
-    bool no_log = ch_cell_level(audit->env) < LEVEL &&
-                  (status.code == BASE_UNIMPLEMENTED || status.code == BASE_FAILED_PRECONDITION);
     bool refused = status.code == BASE_INVALID_ARGUMENT || status.code == BASE_PERMISSION_DENIED;
 
-    audit->failing = base_failed(status) && !no_log && !refused;
+    audit->failing = base_failed(status) && !refused;
     if (!base_failed(status))
         ch_count(audit->stored, audit->batch);
     if (audit->failing) {
@@ -270,7 +266,7 @@ void ch_audit_record(struct ch_env *env, const struct ch_audit_call *call, enum 
         enqueue(audit, record);
     base_arena_free(&arena);
     /* A change that is made must not look failed because its reply came too late. */
-    if (record && ch_cell_level(env) >= LEVEL)
+    if (record)
         stored_wait(audit,
                     now + MIN(CH_AUDIT_WAIT_MS * CH_MS, (ch_context_deadline(CH_NEVER) - now) / 2));
 }
@@ -355,7 +351,7 @@ void ch_audit_stop(struct ch_env *env)
     ch_audit_flush(env);
     ch_gate_stop(&audit->gate);
     windows_close(audit, CH_NEVER);
-    dequeue(audit, SIZE_MAX, ch_cell_level(env) >= LEVEL);
+    dequeue(audit, SIZE_MAX, true);
     audit->running = false;
     free(audit->once.seen);
     free(audit->server);

@@ -21,35 +21,18 @@ static const char ERROR_INFO[] = "type.googleapis.com/google.rpc.ErrorInfo";
 /* ErrorInfo's reason, its domain, and the key of the leader's address in its metadata. */
 static const char NOT_LEADER[] = "NOT_LEADER", DOMAIN[] = "strata", LEADER[] = "leader";
 
-/* Versions up to 1.1.0 send no reasons, and compare these words instead. So the words stay in our
- * texts, and this table stays, for as long as such a version may share a cluster with this one. */
-static const struct {
-    const char *words;
-    enum base_reason reason;
-} released_texts[] = {
-    { "no leader answered", BASE_REASON_NO_LEADER },
-    { "not on the roster", BASE_REASON_NOT_ON_ROSTER },
-    { "no space", BASE_REASON_NO_SPACE }, /* also the C library's "No space left on device" */
-};
-
-enum base_reason ch_reason_received(struct base_bytes name, const char *text)
+enum base_reason ch_reason_received(struct base_bytes name)
 {
     for (enum base_reason reason = 1; base_reason_name(reason); reason++)
         if (base_bytes_eq_str(name, base_reason_name(reason)))
             return reason;
-    for (size_t i = 0; !name.len && i < sizeof(released_texts) / sizeof(released_texts[0]); i++)
-        if (strcasestr(text, released_texts[i].words))
-            return released_texts[i].reason;
     return BASE_REASON_NONE;
 }
 
 struct base_status ch_status_received(struct base_status status, struct base_bytes name)
 {
-    /* Texts with other codes may quote what a user wrote. */
-    bool readable = status.code == BASE_UNAVAILABLE || status.code == BASE_DEADLINE_EXCEEDED ||
-                    status.code == BASE_RESOURCE_EXHAUSTED || status.code == BASE_UNAUTHENTICATED;
     if (base_failed(status) && !status.reason)
-        status.reason = ch_reason_received(name, readable ? base_status_text(&status) : "");
+        status.reason = ch_reason_received(name);
     return status;
 }
 

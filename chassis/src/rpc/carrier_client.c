@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/version.h"
 #include "proto/proto_wire.h"
 #include "rpc_client_int.h"
 
@@ -197,8 +196,7 @@ bool ch__carry(struct ch__unary *unary, struct ch_endpoint *endpoint,
     struct ch_client *client = unary->client;
     ch_time now = ch_now(client->env);
     if (!client->carried || unary->request.len > REQUEST_BYTES_MAX || unary->deadline <= now ||
-        (unary->options && unary->options->wait_for_ready) || ch_cancelled() ||
-        ch_cell_level(client->env) < 4)
+        (unary->options && unary->options->wait_for_ready) || ch_cancelled())
         return false;
     struct ch__carrier *carrier = take(client, endpoint, now);
     bool answered;
@@ -210,7 +208,7 @@ bool ch__carry(struct ch__unary *unary, struct ch_endpoint *endpoint,
         carrier_free(carrier);
     if (answered || finish->status.code != BASE_UNIMPLEMENTED || !endpoint->channel)
         return true;
-    endpoint->carriers.refused_until = now + REFUSED_MS * CH_MS; /* it is an older server */
+    endpoint->carriers.refused_until = now + REFUSED_MS * CH_MS; /* it is another Bigtable */
     base_status_free(&finish->status);
     base_buf_free(&finish->spans);
     base_buf_clear(&unary->reply);

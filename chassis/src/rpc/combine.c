@@ -23,7 +23,6 @@ enum {
     WAITING_MAX = 20000, /* operations waiting for a message */
     RETRY_MS = 400,      /* for an operation beyond those */
     PATIENCE_MS = 200,
-    UNKNOWN_S = 60, /* before a server that knows no shared messages is tried again */
     /* While the window has room, more than this is split into several messages, so that the client
      * and the server work at the same time. */
     SMALL_BYTES = 48 << 10,
@@ -331,16 +330,14 @@ static bool tries_alone(struct ch_combiner *combiner, const struct ch_combined *
     enum base_code code = call->status.code;
     if (code == BASE_OK || !combiner->kind->impatient || ch_now(combiner->env) >= call->deadline)
         return false;
-    if (code == BASE_UNIMPLEMENTED)
-        combiner->alone_until = ch_in(combiner->env, UNKNOWN_S * CH_S);
-    return code == BASE_UNIMPLEMENTED || code == BASE_DEADLINE_EXCEEDED ||
+    return code == BASE_DEADLINE_EXCEEDED ||
            (code == BASE_RESOURCE_EXHAUSTED && !call->status.retry_ms);
 }
 
 struct base_status ch_combine(struct ch_combiner *combiner, struct ch_combined *call)
 {
     ch_time now = ch_now(combiner->env);
-    if (call->apart || now < combiner->alone_until)
+    if (call->apart)
         return send_alone(combiner, call);
     if (combiner->waiting >= WAITING_MAX)
         return base_status_retry_in(base_status_make(BASE_RESOURCE_EXHAUSTED,

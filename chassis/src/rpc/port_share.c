@@ -1,6 +1,6 @@
 /* port_share.c: see port_share.h. The only message is a datagram of one byte. Its receiver links
  * the endpoint's Unix socket to its own, and returns the descriptors to a sender with an address.
- * Each has a datagram of its own, because a task of 1.3.0 takes only one. */
+ * Each has a datagram of its own. */
 #include "port_share.h"
 
 #include <dirent.h>

@@ -184,7 +184,6 @@ static CH_WAITS struct ch_tfinish attempt(struct ch__unary *unary)
                                           base_buf_bytes(&unary->request), &unary->reply);
     ch__client_span(unary->method, endpoint, out.span, begun, &finish);
     ch__client_load_heard(finish.client_load);
-    finish.status = ch_status_received(finish.status, BASE_BYTES_EMPTY);
     if (!unary->options || !unary->options->forwards)
         finish.status = base_status_inner(
             base_status_wrap(finish.status, "%s to %s", unary->method->name, endpoint->address));

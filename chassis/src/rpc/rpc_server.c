@@ -73,15 +73,7 @@ static size_t slot_of(const struct ch_server *server, const char *path)
 
 struct ch__endpoint *ch__server_find(struct ch_server *server, const char *path)
 {
-    /* A released name of the service. A call by that name gets the same endpoint, and so the same
-     * rules of access. */
-    static const char alias[] = "/strata.clustermgr.v1.Names/";
     struct ch__endpoint *endpoint = &server->endpoints[slot_of(server, path)];
-    if (!endpoint->method && strncmp(path, alias, strlen(alias)) == 0) {
-        char current[128];
-        snprintf(current, sizeof(current), "/strata.chassis.v1.Names/%s", path + strlen(alias));
-        endpoint = &server->endpoints[slot_of(server, current)];
-    }
     return endpoint->method ? endpoint : NULL;
 }
 

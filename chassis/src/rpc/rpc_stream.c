@@ -67,7 +67,6 @@ static CH_WAITS struct base_status end_of(struct ch_client_stream *stream)
     if (!stream->over) {
         struct ch_tfinish finish = stream->client->transport->finish(stream->tcall);
         ch__client_count_unreached(stream->client, stream->method, &finish);
-        finish.status = ch_status_received(finish.status, BASE_BYTES_EMPTY);
         if (!stream->forwards)
             finish.status = base_status_wrap(finish.status, "%s to %s", stream->method->name,
                                              stream->endpoint->address);

@@ -95,7 +95,7 @@ static void follow_fiber(void *arg)
         struct base_arena arena = { 0 };
         struct base_status status = ask(&follower, &arena);
 
-        if (status.code == BASE_UNIMPLEMENTED) { /* a clustermaster of release 1.1 or earlier */
+        if (status.code == BASE_UNIMPLEMENTED) { /* A name service in a test has no clocks. */
             env->clock.awaited = false;
             follower.again_ms = AGAIN_MS;
         }

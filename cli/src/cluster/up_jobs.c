@@ -26,7 +26,7 @@ static CH_WAITS struct base_status file_read(struct cli *cli, const char *path,
     return clu_job_parse(file->yaml, path, &cli->arena, spec);
 }
 
-static CH_WAITS bool has_large_machine(struct cli *cli, uint32_t level)
+static CH_WAITS bool has_large_machine(struct cli *cli)
 {
     CLI_PB(ListMachinesReply) *reply = NULL;
 
@@ -35,8 +35,7 @@ static CH_WAITS bool has_large_machine(struct cli *cli, uint32_t level)
     for (size_t i = 0; i < reply->n_machines; i++) {
         const CLI_PB(Resources) *capacity = reply->machines[i]->capacity;
 
-        if (capacity &&
-            clu_tasks_per_machine(level, capacity->cpu_millis, capacity->memory_bytes) > 1)
+        if (capacity && clu_tasks_per_machine(capacity->cpu_millis, capacity->memory_bytes) > 1)
             return true;
     }
     return false;
@@ -51,7 +50,7 @@ static CH_WAITS struct clu_job_context context_of(struct cli *cli)
     bool known = base_status_drop(cli_record_read(cli, &record)) == BASE_OK;
     unsigned conditions = !known || *record.next ? CLU_IF_UPGRADING : 0;
 
-    if (known && !multi_host && has_large_machine(cli, record.level))
+    if (known && !multi_host && has_large_machine(cli))
         conditions |= CLU_IF_LARGE_LOCAL;
     conditions |= multi_host ? CLU_IF_MULTI_HOST : 0;
     conditions |= cluster->machine_count == 1 ? CLU_IF_ONE_MACHINE : 0;

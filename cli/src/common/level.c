@@ -108,8 +108,12 @@ struct base_status cli_floor_check(struct cli *cli)
     if (ch_level_note_read(cli->env, dir) >= CH_LEVEL_FLOOR)
         return BASE_STATUS_OK;
     request.prefix = ch_data_str(base_arena_printf(&cli->arena, CH_LEVEL_NAME, cli->cell.cell));
-    if (base_status_drop(cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, FLOOR_MS,
-                                        &reply)) != BASE_OK)
+    enum base_code code = base_status_drop(
+        cli_names_call(cli, STRATA__CHASSIS__V1__NAMES__LIST, &request, FLOOR_MS, &reply));
+
+    if (code == BASE_UNIMPLEMENTED) /* The service had another name before there were levels. */
+        return ch_floor_check(1);
+    if (code != BASE_OK)
         return BASE_STATUS_OK;
     uint32_t level =
         ch_level_parse(reply->n_nodes ? ch_bytes_of(reply->nodes[0]->value) : BASE_BYTES_EMPTY);

@@ -118,7 +118,7 @@ static void plan_print(struct cli *cli, const struct txn_recovery *recovery)
     printf(".\n");
     losses_print(cli, recovery);
     printf("Old members that return are refused until their logs are wiped, which this command "
-           "does when you run it again. Never start them with version 1.1.0.\n");
+           "does when you run it again.\n");
 }
 
 static CH_WAITS struct base_status carry_out(struct txn_recovery *recovery)

@@ -213,8 +213,8 @@ static CH_WAITS struct base_status unit_replace(struct roll *roll, const struct 
     ch_time began = ch_now(cli->env);
 
     BASE_TRY(cli_record_check(cli, &upgrade->record));
-    /* Tasks up to 1.4.0 end when their leases lapse meanwhile, and newer ones after the grace
-     * period. They only have to become well again. */
+    /* Tasks end if their leases lapse meanwhile for longer than the grace period.
+     * They only have to become well again. */
     if (stops_masters(&upgrade->survey, unit))
         roll->replaced = NULL;
     *one = (struct replaced){ base_arena_strdup(&cli->arena, unit->name), roll->replaced };

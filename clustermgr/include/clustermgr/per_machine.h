@@ -11,7 +11,6 @@ enum {
     CLU_PER_TASK_CPU_MILLIS = 8000,
     CLU_PER_TASK_MEMORY_MIB = 4096,
     CLU_PER_MACHINE_MAX = 8,
-    CLU_PER_MACHINE_LEVEL = 4, /* a binary of a lower feature level cannot share a port */
     CLU_PER_BUSY_TASK_CPU_MILLIS = 4000,
 };
 
@@ -19,7 +18,7 @@ enum {
  * endpoint, is autoscaled, and is spread over machines. */
 bool clu_job_shares_port(const Strata__Clustermgr__V1__JobSpec *spec);
 /* How many tasks of such a job a machine of this capacity runs: 1 to CLU_PER_MACHINE_MAX. */
-uint32_t clu_tasks_per_machine(uint32_t level, uint64_t cpu_millis, uint64_t memory_bytes);
+uint32_t clu_tasks_per_machine(uint64_t cpu_millis, uint64_t memory_bytes);
 /* How many it may run when the job's load calls for them, while automatic scaling is on. */
 uint32_t clu_tasks_per_busy_machine(uint64_t cpu_millis, uint64_t memory_bytes);
 

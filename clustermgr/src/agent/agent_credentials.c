@@ -2,7 +2,6 @@
  * date (clustermgr/credentials.h). All processes of the machine read them from that folder. */
 #include "agent.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "clustermgr/credentials.h"
 #include "clustermgr/renewal.h"
 
@@ -16,7 +15,6 @@ static CH_WAITS struct base_status make_key(void *self, struct ch_call *call, co
     CLU_PB(MakeKeyReply) *reply = *out = CLU_NEW(arena, MakeKeyReply, make_key_reply);
     struct clu_new_key key;
 
-    BASE_TRY(ch_level_needed(agent->env, 4, "rotating a key"));
     BASE_TRY(clu_credentials_new_key(agent->env, getenv("STRATA_CREDENTIALS"), &key));
     reply->current_key = clu_data(arena, key.current);
     reply->next_key = clu_data(arena, key.next);

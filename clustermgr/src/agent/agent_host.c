@@ -9,7 +9,6 @@
 #include "chassis/degraded.h"
 #include "chassis/log.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "clustermgr/per_machine.h"
 
 enum {
@@ -196,13 +195,12 @@ static const char *cgroup_name(const struct clu_agent_task *task, struct base_ar
 /* A job asks for the memory that it usually needs, and a burst of large requests takes more. So the
  * default limit is far above that, and stops only a task that runs away (ADR 0014). The tasks
  * that share a port divide it. */
-static struct clu_limits limits_at(const struct clu_agent_task *task, uint32_t level)
+static struct clu_limits limits_of(const struct clu_agent_task *task)
 {
     const CLU_PB(JobSpec) *spec = task->assignment->spec;
     const struct clu_agent_host *host = &task->agent->host;
-    uint32_t tasks = clu_job_shares_port(spec)
-                         ? clu_tasks_per_machine(level, host->cpu_millis, host->memory_bytes)
-                         : 1;
+    uint32_t tasks =
+        clu_job_shares_port(spec) ? clu_tasks_per_machine(host->cpu_millis, host->memory_bytes) : 1;
     struct clu_limits limits = { .memory_max = spec->memory_limit };
 
     if (spec->resources) {
@@ -212,11 +210,6 @@ static struct clu_limits limits_at(const struct clu_agent_task *task, uint32_t l
     if (!limits.memory_max)
         limits.memory_max = MAX(2 * limits.memory_bytes, host->memory_bytes / 2 / tasks);
     return limits;
-}
-
-static struct clu_limits limits_of(const struct clu_agent_task *task)
-{
-    return limits_at(task, ch_cell_level(task->agent->env));
 }
 
 /* A job's tasks divide three quarters of the host. Their caches take under half of that. */
@@ -250,15 +243,13 @@ static bool is_extra(const struct clu_agent_task *task)
     tasks += other->wanted &&
              base_bytes_eq(ch_bytes_of(other->assignment->spec->name), ch_bytes_of(spec->name));
     return clu_job_shares_port(spec) &&
-           tasks >
-               clu_tasks_per_machine(CLU_PER_MACHINE_LEVEL, host->cpu_millis, host->memory_bytes);
+           tasks > clu_tasks_per_machine(host->cpu_millis, host->memory_bytes);
 }
 
-/* Caches keep their size until the task restarts, so they leave room for the tasks that a higher
- * feature level will bring. A local machine of the default size goes by its host instead. */
+/* A local machine of the default size goes by its host. */
 uint64_t clu__agent_memory_share(const struct clu_agent_task *task)
 {
-    uint64_t share = limits_at(task, CLU_PER_MACHINE_LEVEL).memory_max;
+    uint64_t share = limits_of(task).memory_max;
 
     if (is_extra(task) && !task->assignment->spec->memory_limit)
         share /= 2;

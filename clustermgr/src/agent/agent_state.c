@@ -13,7 +13,6 @@
 #include "agent.h"
 #include "chassis/log.h"
 #include "chassis/scaling.h"
-#include "chassis/version.h"
 #include "chassis/offload.h"
 
 enum { PROC_PART_BYTES = 16 << 10, KILLED_MS = 2000 };
@@ -391,9 +390,7 @@ void clu__agent_usage_read(struct clu_agent *agent)
         task->memory_bytes_used = pages * page;
         struct clu_agent_thread thread = { 0 };
 
-        /* A report may become a command, and the log refuses these fields below their level. */
-        if (task->cpu_millis_used >= IDLE_CPU_MILLIS &&
-            ch_cell_level(agent->env) >= CH_SCALING_LEVEL)
+        if (task->cpu_millis_used >= IDLE_CPU_MILLIS)
             thread = thread_read(agent, pids[i], &text);
         if ((task = task_of_pid(agent, pids[i])))
             thread_note(&task->thread, thread);

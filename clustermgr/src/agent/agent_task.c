@@ -33,7 +33,7 @@ struct life {
     struct ch_env *env;
     uint32_t backoff_ms;
     ch_time began;        /* of the process */
-    bool standard_checks; /* it knows only grpc.health.v1: a user's program, or an older release */
+    bool standard_checks; /* it knows only grpc.health.v1, as a user's program does */
 };
 
 #define NAME_FMT "%.*s/%" PRIu32

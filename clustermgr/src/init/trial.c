@@ -4,8 +4,7 @@
  * one as its child. Only when the note `current` names the new version does it stop that child and
  * execute the new program. It keeps its pid, so systemd sees none of this.
  *
- * An init is always started as `strata machine-init`. Every version has that command, and versions
- * up to 1.1.0 have no `clusterinit`. */
+ * An init is always started as `strata machine-init`. Every version has that command. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>

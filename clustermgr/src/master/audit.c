@@ -1,13 +1,10 @@
 /* audit.c: the service strata.chassis.v1.Audit. state_audit.h keeps the records. */
 #include "chassis/audit.h"
 
-#include "chassis/version.h"
 #include "master.h"
 #include "state_audit.h"
 
-#define WHAT "the audit log"
-
-enum { LEVEL = 4, SENDER_ROOM = 256 /* bytes of a record for what this member adds */ };
+enum { SENDER_ROOM = 256 /* bytes of a record for what this member adds */ };
 static const int64_t SECONDS_MAX = 253402300799; /* JSON has no time after the year 9999 */
 
 static struct base_status record_check(const CLU_NAMES_PB(AuditRecord) * record, bool of_person)
@@ -45,10 +42,6 @@ static CH_WAITS struct base_status append(void *self, struct ch_call *call, cons
         BASE_TRY(record_check(request->records[i], *sender && caller.kind != CH_MACHINE));
         request->records[i]->sender = ch_data_str(sender);
     }
-    if (ch_cell_level(master->env) < LEVEL) { /* only the leader is sure of the level */
-        BASE_TRY(clu__barrier(master, call));
-        BASE_TRY(ch_level_needed(master->env, LEVEL, WHAT));
-    }
     return clu__propose(master, call, request, NULL);
 }
 
@@ -65,7 +58,6 @@ static CH_WAITS struct base_status list(void *self, struct ch_call *call, const 
     struct clu_master *master = self;
 
     BASE_TRY(clu__barrier(master, call));
-    BASE_TRY(ch_level_needed(master->env, LEVEL, WHAT));
     *out = clu__audit_list(master->state, request, ch_call_arena(call));
     return BASE_STATUS_OK;
 }

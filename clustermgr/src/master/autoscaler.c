@@ -14,9 +14,9 @@
 static void machines_count(struct clu_state *state, const struct clu_job *job,
                            struct clu_scale_view *view)
 {
-    uint32_t level = clu_job_shares_port(job->spec) ? clu__state_level(state) : 0;
+    bool shares = clu_job_shares_port(job->spec);
     uint32_t all = 0, large = 0, further = 0, extra = 0;
-    bool may_overflow = level > 0 && clu__scaling_on(state);
+    bool may_overflow = shares && clu__scaling_on(state);
     struct clu_machine *machine;
 
     view->room = CLU_TASKS_MAX;
@@ -24,7 +24,7 @@ static void machines_count(struct clu_state *state, const struct clu_job *job,
         return;
     RB_FOREACH(machine, clu_machines, &state->machines)
     {
-        uint32_t tasks = clu__tasks_per_machine(level, machine);
+        uint32_t tasks = shares ? clu__tasks_per_machine(machine) : 1;
 
         if (machine->mode == CLU_MACHINE(DRAINING))
             continue;

@@ -12,6 +12,7 @@
 
 enum { REST_MS = 500 }; /* after an offer, in which changes gather */
 
+/* An old log must give the same state again, so the level counts although it is below the floor. */
 static bool may_choose(const struct clu_state *state, const CLU_PB(JobSpec) * spec)
 {
     return clu_str_same(CH_CHOSEN_JOB, spec->name) && spec->pinned && !spec->every &&
@@ -86,7 +87,7 @@ static char state_of(const struct clu_state *state, const struct clu_task *task)
     const struct clu_pin *pin = clu__task_pin(state, task);
     const struct clu_machine *home = pin ? clu__machine_find(state, pin->machine) : NULL;
 
-    if (home && !home->up && clu__state_level(state) >= CH_TASK_SILENT_LEVEL &&
+    if (home && !home->up &&
         (home->mode == CLU_MACHINE(OPEN) || home->mode == CLU_MACHINE(CORDONED)))
         return CH_TASK_SILENT;
     if (!task->machine)

@@ -5,11 +5,9 @@
  * without that: it delays reports too, and a dead machine would accept no connection at all. */
 #include <inttypes.h>
 
-#include "chassis/version.h"
 #include "degraded.h"
 
 enum {
-    PROBES_LEVEL = 5,
     FRESH_MS = 1200,  /* a longer gap between two reports is unsteady */
     STEADY_MS = 1500, /* by then a new round of probes has been reported */
     LATELY_MS = 30000,
@@ -54,8 +52,7 @@ void clu__faults_hear(struct clu_master *master, struct clu_machine *machine,
         ch_data_of(base_bytes_dup(arena, base_buf_bytes(&master->degraded.hosts)));
     base_arena_free(&probed->arena);
     probed->failing = NULL;
-    /* After a rollback, an older clustermaster would never let a degraded machine return. */
-    probed->exempt = !probes || ch_cell_level(master->env) < PROBES_LEVEL;
+    probed->exempt = !probes;
     if (probed->exempt)
         return;
     if (!is_within(master, probed->at, FRESH_MS))

@@ -13,7 +13,6 @@
 #include "chassis/audit.h"
 #include "chassis/event.h"
 #include "chassis/rotation.h"
-#include "chassis/version.h"
 #include "clustermgr/credentials.h"
 #include "rotation.h"
 
@@ -55,11 +54,7 @@ const struct clu_roster *clu__roster(struct clu_master *master)
     struct base_arena *arena = &roster->arena;
     struct base_buf lines = { 0 };
 
-    /* Below that level a clustermaster may lack ListMasters, on which an old roster depends. */
-    bool checks_servers = ch_cell_level(master->env) >= CLU_ROTATION_LEVEL;
-
-    if (roster->text && roster->state_version == master->state->roster_changed &&
-        roster->all.checks_servers == checks_servers)
+    if (roster->text && roster->state_version == master->state->roster_changed)
         return roster;
     base_arena_free(arena);
     *roster =
@@ -83,8 +78,7 @@ const struct clu_roster *clu__roster(struct clu_master *master)
                 base_arena_printf(arena, "%s%.*s", roster->authorities, BASE_FMT(value));
         }
     }
-    if (checks_servers)
-        base_buf_printf(&lines, CH_ROSTER_CHECKS_SERVERS "\n");
+    base_buf_printf(&lines, CH_ROSTER_CHECKS_SERVERS "\n");
     roster->text = base_bytes_cstr(arena, base_buf_bytes(&lines));
     roster->all = ch_roster_parse(base_buf_bytes(&lines), arena);
     roster->zones = zones_text(master, arena);

@@ -7,7 +7,7 @@
  *     /CELL/trust/ZONE/authority      another zone's authority: this cell trusts that zone
  *     /CELL/trust/CELL/ca             this cell's authorities, once it has rotated (rotation.h)
  *     /CELL/joins/HASH                an invitation: "UNTIL", "UNTIL ADMINISTRATOR" or
- *                                     "UNTIL viewer/NAME", which 1.1.0 refuses as a bad name
+ *                                     "UNTIL viewer/NAME"
  *     /CELL/settings/clustermasters   how many seats the cell should have; absent: 3
  *     /CELL/settings/first-zone       the zone that founded the system; absent: this one */
 #ifndef CLU_ROSTER_H

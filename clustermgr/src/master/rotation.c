@@ -12,7 +12,6 @@
 #include "chassis/event.h"
 #include "chassis/rotation.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "clustermgr/credentials.h"
 
 enum {
@@ -304,7 +303,6 @@ static CH_WAITS struct base_status ca_begin(struct clu_master *master, struct ba
 {
     struct base_bytes own;
 
-    BASE_TRY(ch_level_needed(master->env, CLU_ROTATION_LEVEL, "rotating the CA"));
     BASE_TRY(file_read(master, "cell.pem", arena, &own));
     struct clu_ca ca = clu__ca(master, arena);
 
@@ -384,7 +382,6 @@ static CH_WAITS struct base_status announce_key(void *self, struct ch_call *call
         strspn(next, "0123456789abcdef") != request->next_key.len)
         return base_status_make(BASE_INVALID_ARGUMENT, "holder or next_key is malformed");
     BASE_TRY(clu__barrier(master, call));
-    BASE_TRY(ch_level_needed(master->env, CLU_ROTATION_LEVEL, "rotating a key"));
     snprintf(who.key, sizeof(who.key), "%s", clu_str(arena, request->current_key));
     const struct ch_holder *found = ch_roster_find(&clu__roster(master)->all, &who);
 

@@ -23,7 +23,6 @@
 
 #define CLU_CA(PHASE) STRATA__CLUSTERMGR__V1__CA_PHASE__CA_##PHASE
 #define CLU_CA_PATH "/%s/trust/%s/ca"
-enum { CLU_ROTATION_LEVEL = 4 };
 
 /* ---- rotation.c ---- */
 

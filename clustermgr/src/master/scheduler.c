@@ -8,7 +8,6 @@
 #include <sys/param.h>
 
 #include "chassis/log.h"
-#include "chassis/version.h"
 #include "master.h"
 #include "roster.h"
 #include "scaling/demand.h"
@@ -62,9 +61,9 @@ static bool is_surplus(const struct clu_state *state, const struct clu_task *tas
 {
     if (!task->machine || !clu_job_shares_port(task->job->spec))
         return false;
-    return clu__task_rank(task) >=
-           (clu__scaling_on(state) ? clu__tasks_per_busy_machine(task->machine)
-                                   : clu__tasks_per_machine(CLU_PER_MACHINE_LEVEL, task->machine));
+    return clu__task_rank(task) >= (clu__scaling_on(state)
+                                        ? clu__tasks_per_busy_machine(task->machine)
+                                        : clu__tasks_per_machine(task->machine));
 }
 
 /* The tasks of a job's minimum wait for a cluster's first machines, which need their endpoints. */
@@ -157,7 +156,6 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
     struct clu_machine *machine;
     struct clu_job *job;
     size_t count = 0;
-    uint32_t level = clu__state_level(state);
     bool scaling = clu__scaling_on(state), by_load = scaling && clu__several_hosts(state);
 
     *view = (struct clu_view){ .machines = machines, .jobs = jobs };
@@ -172,10 +170,9 @@ void clu__view_make(struct clu_state *state, struct base_arena *arena, struct cl
             machine->up,
             (enum clu_mode)machine->mode,
             machine->used,
-            clu__tasks_per_machine(level, machine) - 1,
+            clu__tasks_per_machine(machine) - 1,
             machine->degraded != CLU_FAULT_NONE,
-            scaling ? clu__tasks_per_busy_machine(machine) - clu__tasks_per_machine(level, machine)
-                    : 0,
+            scaling ? clu__tasks_per_busy_machine(machine) - clu__tasks_per_machine(machine) : 0,
             by_load ? MAX(machine->load.used, machine->load.starved) / 1000.0 : 0,
             machine->has_master,
         };
@@ -292,8 +289,7 @@ void clu__scheduler_fiber(void *arg)
     double tokens = (double)master->config->moves_per_second;
     ch_time refilled = ch_now(master->env);
     uint64_t seen = UINT64_MAX, term = 0, degraded = 0;
-    uint32_t level = 0;   /* a higher one may give machines room for further tasks */
-    bool scaling = false; /* and so may this */
+    bool scaling = false; /* it may give machines room for further tasks */
     bool again = false;
 
     while (!ch_cancelled()) {
@@ -301,11 +297,10 @@ void clu__scheduler_fiber(void *arg)
         ch_time now = ch_now(master->env);
         struct base_status status;
 
-        if (master->term != term || ch_cell_level(master->env) != level ||
-            master->degraded.changes != degraded || clu__scaling_on(master->state) != scaling) {
+        if (master->term != term || master->degraded.changes != degraded ||
+            clu__scaling_on(master->state) != scaling) {
             scaling = clu__scaling_on(master->state);
             degraded = master->degraded.changes;
-            level = ch_cell_level(master->env);
             term = master->term;
             seen = UINT64_MAX;
             again = false;

@@ -413,10 +413,9 @@ uint32_t clu__state_level(const struct clu_state *state)
     return ch_level_parse(level ? base_buf_bytes(&level->value) : BASE_BYTES_EMPTY);
 }
 
-uint32_t clu__tasks_per_machine(uint32_t level, const struct clu_machine *machine)
+uint32_t clu__tasks_per_machine(const struct clu_machine *machine)
 {
-    return clu_tasks_per_machine(level, machine->capacity.cpu_millis,
-                                 machine->capacity.memory_bytes);
+    return clu_tasks_per_machine(machine->capacity.cpu_millis, machine->capacity.memory_bytes);
 }
 
 uint32_t clu__tasks_per_busy_machine(const struct clu_machine *machine)

@@ -219,7 +219,7 @@ struct clu_machine *clu__machine_find(const struct clu_state *state, const char 
 struct clu_pin *clu__pin_find(const struct clu_state *state, const char *job, uint32_t index);
 /* The feature level that the names hold. */
 uint32_t clu__state_level(const struct clu_state *state);
-uint32_t clu__tasks_per_machine(uint32_t level, const struct clu_machine *machine);
+uint32_t clu__tasks_per_machine(const struct clu_machine *machine);
 uint32_t clu__tasks_per_busy_machine(const struct clu_machine *machine);
 /* How many earlier tasks of its job are on the machine of a placed task. */
 uint32_t clu__task_rank(const struct clu_task *task);

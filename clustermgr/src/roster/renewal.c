@@ -156,9 +156,6 @@ static const char *refusal_text(const struct base_status *status)
     if (status->reason == BASE_REASON_NOT_ON_ROSTER)
         return "the machine is not on the roster. One that was forgotten or replaced must join "
                "again";
-    if (status->code == BASE_UNIMPLEMENTED)
-        return "it runs 1.4.0 or older. Upgrade the cluster with --force, and then run `strata ca "
-               "renew` on this machine";
     return base_status_text(status);
 }
 

@@ -17,10 +17,9 @@ static bool blocks_clients(const char *what)
            (strstr(what, "shard-") && !strstr(what, "votes"));
 }
 
-static console__finding *full_disk_behind(struct verdict *v, ProtobufCBinaryData reason,
-                                          const char *why)
+static console__finding *full_disk_behind(struct verdict *v, ProtobufCBinaryData reason)
 {
-    return ch_reason_received(ch_bytes_of(reason), why) == BASE_REASON_NO_SPACE
+    return ch_reason_received(ch_bytes_of(reason)) == BASE_REASON_NO_SPACE
                ? console__said(v, "disk_full", NULL)
                : NULL;
 }
@@ -30,7 +29,7 @@ static void trouble_judge(struct verdict *v, const char *process,
 {
     const char *what = STR(v, trouble->what), *why = STR(v, trouble->why);
     const char *command = TEXT(v, "strata logs %s", process), *page = console__page_of(v, process);
-    console__finding *full = full_disk_behind(v, trouble->reason, why);
+    console__finding *full = full_disk_behind(v, trouble->reason);
 
     if (console__is_cut_link(trouble))
         return;
@@ -102,8 +101,7 @@ static void build_judge(struct verdict *v, const build_proto *build)
         SAY(v, "index_stuck", WARNING, project,
             TEXT(v, "the build of %s has been stuck for %" PRIu64 " s", index,
                  build->stalled_ms / 1000),
-            obstacle, command, "data/indexes",
-            .under = full_disk_behind(v, build->reason, obstacle));
+            obstacle, command, "data/indexes", .under = full_disk_behind(v, build->reason));
     else
         SAY(v, "index_building", NOTE, project, TEXT(v, "%s is being built", index),
             TEXT(v, "%" PRIu64 " %s done", build->entities,

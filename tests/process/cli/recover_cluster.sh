@@ -203,9 +203,9 @@ story_damage() {
     recovers
   done
   step "a command below the cluster's feature level"
-  must "$here/../../support/other-version" "${strata%/bin/*}" "$dir/old" 0.9.0 --level 5
+  must "$here/../../support/other-version" "${strata%/bin/*}" "$dir/old" 0.9.0 --level 7
   must "$strata" down
-  install="knows only the levels up to 5. Install"
+  install="knows only the levels up to 7. Install"
   strata=$dir/old/bin/strata refuses "$install" recover cluster --yes
   # The command of 1.3.0 does not refuse, and leaves this.
   versions=$STRATA_DIR/machines/m1/agent/versions

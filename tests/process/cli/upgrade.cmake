@@ -4,6 +4,12 @@ if(TARGET strata AND TARGET queryserver)
     LABEL process WAITS SLOW TIMEOUT 300)
   strata_check(process_cli_upgrade_alone COMMAND ${CMAKE_CURRENT_LIST_DIR}/upgrade_alone.sh $<TARGET_FILE:strata>
     LABEL process WAITS SLOW TIMEOUT 300)
+  foreach(story local hosts)
+    strata_check(process_cli_offline_${story} COMMAND ${CMAKE_CURRENT_LIST_DIR}/offline_${story}.sh $<TARGET_FILE:strata>
+      NEEDS programs LABEL process WAITS SLOW TIMEOUT 400)
+  endforeach()
+  strata_check(process_cli_first_start COMMAND ${CMAKE_CURRENT_LIST_DIR}/first_start.sh $<TARGET_FILE:strata>
+    NEEDS programs LABEL process WAITS SLOW TIMEOUT 300)
   strata_check(process_cli_older_command COMMAND ${CMAKE_CURRENT_LIST_DIR}/older_command.sh $<TARGET_FILE:strata>
     NEEDS programs LABEL process WAITS SLOW TIMEOUT 300)
   strata_check(client_upgrade COMMAND ${clients}/run ${CMAKE_BINARY_DIR} upgrade/trials.js

@@ -24,7 +24,7 @@ mkdir "$dir/jobs"
 "$strata" up --machines 1 --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
 level=$(sed -n 's/^set(STRATA_LEVEL \([0-9]*\)).*/\1/p' "$(dirname "$0")/../../../CMakeLists.txt")
 shows "version $old, feature level $level" status
-refuses 'no unfinished upgrade' back
+refuses 'no unfinished upgrade' rollback
 refuses 'No such file' "$dir/nothing"
 refuses 'has no binaries of Strata' "$0"
 
@@ -32,7 +32,7 @@ refuses "back at $old: machine m1 gave up version 9.0.1: its init ended" "$(othe
 refuses "back at $old: machine m1 gave up version 9.0.1: its init ended" "$(other 9.0.1 --ends clusterinit)"
 refuses "back at $old: machine m1 gave up version 9.0.1: its clusteragent ended" "$(other 9.0.1 --ends clusteragent)"
 # The command is gone by the time that the machine gives up.
-"$strata" upgrade "$(other 9.0.2 --hangs strata)" --watch 0 --patience 1 --force >/dev/null 2>&1 &
+"$strata" upgrade "$(other 9.0.2 --hangs strata)" --watch 0 --timeout 1 --force >/dev/null 2>&1 &
 soon 'this program hangs' cat "$STRATA_DIR/machines/m1/init.log"
 { kill -9 $!; wait $!; } 2>/dev/null
 soon "init m1 $old - gave up version 9.0.2: it was not found healthy in time" "$strata" upgrade status
@@ -54,7 +54,7 @@ soon "clusteragent m2 9.1.0 $level of 90" "$strata" upgrade status
 shows 'version 9.1.0, feature level 90' upgrade finish
 for process in 'clusteragent m2' 'clustermaster m1'; do soon "$process 9.1.0 90 of 90" "$strata" upgrade status; done
 [ "$(ls "$STRATA_DIR/machines/m1/agent/versions" | xargs)" = '9.1.0 current' ] || fail "old versions are left"
-refuses 'no unfinished upgrade' back
+refuses 'no unfinished upgrade' rollback
 refuses 'cannot read this cluster, which has level 90' "$bin"
 
 # Old programs that come in by the back door.

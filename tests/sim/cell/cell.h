@@ -88,7 +88,7 @@ struct cell_options {
     bool bursts;               /* of concurrent sums, whose reads share messages */
     enum { CELL_OPTIMISTIC, CELL_PESSIMISTIC, CELL_CHANGING } mode; /* of the default database */
     bool patient;   /* clients neither cancel calls nor vanish, and they expect no faults */
-    bool upgrades;  /* it begins one or two feature levels down, and cell_faults raises that */
+    bool upgrades;  /* it begins at the previous release's level, and cell_faults raises that */
     bool stays_old; /* the same, but only a recovery of machines raises it */
     /* The retention of a world whose limits bring history files within seconds; 0: it is none. */
     int64_t history_s;
@@ -324,8 +324,6 @@ void cell_past_write(struct ds_api *api) CH_WAITS;
 /* ---- cell_level.c ---- */
 /* The feature level at which this world begins. */
 uint32_t cell_level_first(void);
-/* Gives the machine's cell that level. */
-void cell_level_set(size_t machine) CH_WAITS;
 /* Raises the zones' levels one after the other, within about that time. */
 void cell_level_raise(ch_time within) CH_WAITS;
 /* Every program MUST soon know the level of its build. */

@@ -1,17 +1,11 @@
 /* cell_level.c: the feature level of a world. One that upgrades begins below its programs' level,
  * as a cluster does before `strata upgrade finish`. Its processes then hear of the new level at
  * different times, while they crash and are cut off. */
-#include "base/codec.h"
 #include "cell.h"
 #include "chassis/naming.h"
 #include "chassis/version.h"
 
 enum { SET_S = 300, LEARN_S = 30 };
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK CELL_LEVEL " test";
-}
 
 static CH_WAITS void level_set(size_t machine, uint32_t level)
 {
@@ -29,18 +23,9 @@ static CH_WAITS void level_set(size_t machine, uint32_t level)
     ch_naming_free(naming);
 }
 
-/* An upgrade may skip a release, so half of the old worlds begin two levels down. The hash keeps
- * that choice apart from the others that a test derives from the seed. */
 uint32_t cell_level_first(void)
 {
-    if (!cell.options.upgrades && !cell.options.stays_old)
-        return ch_program_level();
-    return ch_program_level() - 1 - (uint32_t)(base_hash(&cell.seed, sizeof(cell.seed), 0) % 2);
-}
-
-void cell_level_set(size_t machine)
-{
-    level_set(machine, cell_level_first());
+    return cell.options.upgrades || cell.options.stays_old ? CH_LEVEL_FLOOR : ch_program_level();
 }
 
 /* A running program that has, or has not, heard of the new level. NULL: there is none. */

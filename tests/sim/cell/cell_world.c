@@ -99,6 +99,7 @@ static void master_start(struct cell_machine *machine)
         "--data-dir=/master",
         "--snapshot-bytes=16KiB",
         "--fronts=datastore=:8081,bigtable=:8086",
+        base_arena_printf(a, "--first-level=%u", cell_level_first()),
         cell_log_flag(),
         cell.founded || cell_of(i) != i ? NULL : "--found=true",
         NULL,
@@ -261,7 +262,6 @@ void cell_up(void)
         struct ch_leader *leader = ch_leader_new(cell_env(), cell_masters(i), NULL);
 
         cell_jobs_submit(leader);
-        cell_level_set(i);
         ch_leader_free(leader);
     }
     cell.founded = true;

@@ -76,9 +76,6 @@ static void run(void *arg)
         cell_shards_move();
     cell_rest(CALM_S * CH_S, CALM_S * CH_S);
     if (cell.options.upgrades) {
-        MUST(!ch_sim_probe_count(cell.sim, "tablet history file written") ||
-                 cell_level_first() >= 6,
-             "a history file is written below feature level 6");
         faults();
         cell_level_check();
         cell.options.upgrades = false;

@@ -645,8 +645,7 @@ static void run_seed(uint64_t seed)
                          .history_s = seed / 3 % 3 && round != 1 && round != 2 ? 3600 : 0,
                          .limits = (const char *[]){ "--retention=3600s", NULL } });
     ch_sim_do(cell.sim, run, NULL, RUN_S * CH_S);
-    MUST((cell.options.stays_old && cell_level_first() < 6) ==
-             !ch_sim_probe_count(cell.sim, "txlayer compressed entry taken"),
+    MUST(ch_sim_probe_count(cell.sim, "txlayer compressed entry taken"),
          "the log has the wrong format");
     cell_end();
 }

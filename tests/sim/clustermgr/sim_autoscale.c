@@ -86,11 +86,6 @@ static void story(void *arg)
 
 enum { MACHINES = 5 };
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "4 test";
-}
-
 /* Reports for a minute as machines with these cores. Returns the tasks of each, as in "41100". */
 static CH_WAITS const char *with_cores(const unsigned cores[MACHINES])
 {
@@ -131,15 +126,10 @@ static void large_story(void *arg)
     const char *yaml = "name: web\ncommand: c\nfront: datastore\nspread: machine\n"
                        "autoscale: { min: 3, max: 64, cpu: 1 }";
     CLU_PB(SubmitJobRequest) *submit = CLU_NEW(&arena, SubmitJobRequest, submit_job_request);
-    struct ch_naming *naming = ch_naming_new(ch_fiber_env(), MEMBERS);
-    uint64_t version;
 
     leader = ch_leader_new(ch_fiber_env(), MEMBERS, NULL);
     OK(clu_job_parse(base_bytes_str(yaml), "web", &arena, &submit->spec));
     call(CLU_METHOD(cell, CELL__SUBMIT_JOB), submit);
-    EXPECT("10000", 16);
-    OK(ch_name_set(naming, base_arena_printf(&arena, CH_LEVEL_NAME, "local"), BASE_BYTES_LIT("4"),
-                   -1, false, ch_in(ch_fiber_env(), 20 * CH_S), &version));
     EXPECT("20000", 16);
     EXPECT("21100", 16, 15, 2);
     EXPECT("41100", 32, 15, 2, 2, 2);
@@ -150,7 +140,6 @@ static void large_story(void *arg)
         tasks += counts[i] - '0';
     cr_assert(tasks == 3 && strspn(counts, "01") == MACHINES, "%s", counts);
     ch_leader_free(leader);
-    ch_naming_free(naming);
 }
 
 static void masters_run(ch_fiber_fn *fn)
@@ -186,6 +175,6 @@ Test(sim_autoscale, the_history_outlives_every_leader)
 
 Test(sim_autoscale, a_machine_runs_the_tasks_that_its_size_calls_for)
 {
-    /* It does so from feature level 4, and follows when machines join, grow and shrink. */
+    /* It follows when machines join, grow and shrink. */
     masters_run(large_story);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "chassis/naming.h"
 #include "chassis/service.h"
 #include "chassis/sim.h"
@@ -254,6 +255,7 @@ static CH_WAITS void machine_report(struct client *client, const char *name)
     CLU_PB(ReportRequest) *report = CLU_NEW(&client->arena, ReportRequest, report_request);
     void *reply;
 
+    report->level = ch_program_level();
     report->machine = CLU_NEW(&client->arena, Machine, machine);
     report->machine->name = ch_data_str(name);
     report->machine->address = ch_data_str("10.0.0.1");
@@ -365,6 +367,7 @@ static void ended_runs(void *arg)
     OK(lock_acquire(&client, nameless, "/l3"));
     next = session_open(&client, "server/1#m2-1");
     report = CLU_NEW(&client.arena, ReportRequest, report_request);
+    report->level = ch_program_level();
     report->machine = CLU_NEW(&client.arena, Machine, machine);
     report->machine->name = ch_data_str("m1");
     report->machine->address = ch_data_str("10.0.0.1");

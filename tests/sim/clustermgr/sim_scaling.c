@@ -35,11 +35,6 @@ static struct {
     int starts;
 } world = { .machines = 3, .cores = 2, .broken = "", .sharers = 64 };
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "6 test";
-}
-
 static ch_time soon(void)
 {
     return ch_in(ch_fiber_env(), 20 * CH_S);
@@ -153,7 +148,6 @@ static CH_WAITS void begin(void)
 {
     leader = ch_leader_new(ch_fiber_env(), MASTER, NULL);
     naming = ch_naming_new(ch_fiber_env(), MASTER);
-    set("settings/level", "6");
     set("settings/scaling", "on");
     run(1);
 }

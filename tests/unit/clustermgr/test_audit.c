@@ -7,11 +7,6 @@
 
 enum { DETAILS_BYTES = 2000, FLOOD_BATCHES = 24 /* 6 MB */ };
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "4 test";
-}
-
 static struct base_arena arena;
 
 /* The command for `count` records, with ids and seconds from `first`. */

@@ -43,7 +43,7 @@ static bool carries_endpoint(const struct clu_master *master, const struct clu_t
 static const struct clu_task *task_pick(const struct clu_master *master, const struct clu_job *job,
                                         struct base_arena *arena)
 {
-    uint32_t level = clu_job_shares_port(job->spec) ? CLU_PER_MACHINE_LEVEL : 0;
+    bool shares = clu_job_shares_port(job->spec);
     const struct clu_task *best = NULL;
     int64_t most = INT64_MIN;
 
@@ -53,7 +53,7 @@ static const struct clu_task *task_pick(const struct clu_master *master, const s
 
         if (rank == 0 || task->machine->mode != CLU_MACHINE(OPEN))
             continue;
-        rank -= clu__tasks_per_machine(level, task->machine);
+        rank -= shares ? clu__tasks_per_machine(task->machine) : 1;
         if (rank > most && !carries_endpoint(master, task, arena)) {
             best = task;
             most = rank;

@@ -7,7 +7,6 @@
 #include <sys/param.h>
 
 #include "chassis/scaling.h"
-#include "chassis/version.h"
 
 enum {
     CALM_S = 15,   /* a pause outlasts its cause by so much */
@@ -36,8 +35,7 @@ bool clu__scaling_on(const struct clu_state *state)
 {
     const struct clu_node *node = setting_find(state, "scaling");
 
-    return node && base_bytes_eq_str(base_buf_bytes(&node->value), "on") &&
-           clu__state_level(state) >= CH_SCALING_LEVEL;
+    return node && base_bytes_eq_str(base_buf_bytes(&node->value), "on");
 }
 
 bool clu__scaling_active(const struct clu_master *master)
@@ -150,7 +148,7 @@ static CH_WAITS void state_publish(struct watcher *watcher, struct base_arena *a
 /* Grows with each change that can alter the state. Most commands are not worth a look. */
 static uint64_t inputs_version(const struct clu_master *master)
 {
-    static const char *const settings[] = { "scaling", "level", "version" };
+    static const char *const settings[] = { "scaling", "version" };
     uint64_t sum = master->state->cell_changed + master->degraded.changes;
 
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {

@@ -11,7 +11,7 @@ static inline bool clu_job_is_system(const CLU_PB(JobSpec) * spec)
     return clu_str_same("strata", spec->owner);
 }
 
-/* Whether the switch is on, and the feature level allows scaling. It may still be paused. */
+/* Whether the switch is on. It may still be paused. */
 bool clu__scaling_on(const struct clu_state *state);
 /* Whether it is on, and this leader has not paused it. */
 bool clu__scaling_active(const struct clu_master *master);

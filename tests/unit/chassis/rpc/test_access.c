@@ -145,14 +145,6 @@ static CH_WAITS void each_caller(struct echo *t)
             cr_expect_eq(code, callers[i].codes[m], "%s calls %s: %d", callers[i].who,
                          methods[m].path, code);
         }
-        /* The earlier name of a service has the same rules. */
-        for (size_t m = 0; m < 2; m++) {
-            struct ch_method alias = methods[METHODS - 2 + m];
-            alias.path = m ? "/strata.clustermgr.v1.Names/Set" : "/strata.clustermgr.v1.Names/List";
-            cr_expect_eq((int)try(t, ch_server_address(server), &alias),
-                         callers[i].codes[METHODS - 2 + m], "%s calls %s", callers[i].who,
-                         alias.path);
-        }
     }
     unsetenv("STRATA_CREDENTIALS"); /* without TLS */
     cr_expect_eq(try(t, ch_server_address(server), &methods[0]), BASE_UNAVAILABLE);

@@ -135,15 +135,6 @@ Test(combine, the_silence_of_a_crowded_server_ends_the_patience)
         cr_assert_lt(callers[i].took, (CH_CROWDED_SILENCE_MS + 10) * CH_MS);
 }
 
-Test(combine, an_older_server_gets_one_shared_message)
-{
-    refusal = BASE_UNIMPLEMENTED;
-    for (size_t i = 3 + OPS_MAX; i < CALLERS; i++)
-        callers[i].delay = CH_S;
-    run();
-    cr_assert_eq(shared, 1);
-}
-
 Test(combine, a_reply_that_is_too_large_comes_in_parts)
 {
     refusal = BASE_RESOURCE_EXHAUSTED;

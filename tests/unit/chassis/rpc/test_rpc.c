@@ -105,21 +105,11 @@ RPC_TEST(the_reason_arrives_whatever_the_text)
     }
 }
 
-/* Version 1.1.0 sends no reasons, so its texts give them. A text that may quote a user does not. */
-RPC_TEST(a_released_text_gets_its_reason)
+/* A text may quote a user, so its words never give a reason. */
+RPC_TEST(a_text_gives_no_reason)
 {
     echo_connect(t);
-    cr_assert_eq(
-        reason_arrived(t, BASE_UNAUTHENTICATED, "admin bob is not on the roster of cell c"),
-        BASE_REASON_NOT_ON_ROSTER);
-    cr_assert_eq(reason_arrived(t, BASE_DEADLINE_EXCEEDED, "open: no leader answered in time: x"),
-                 BASE_REASON_NO_LEADER);
-    cr_assert_eq(reason_arrived(t, BASE_RESOURCE_EXHAUSTED, "no space: the disks of m1 are full"),
-                 BASE_REASON_NO_SPACE);
-    cr_assert_eq(reason_arrived(t, BASE_RESOURCE_EXHAUSTED, "write: No space left on device"),
-                 BASE_REASON_NO_SPACE);
-    cr_assert_eq(reason_arrived(t, BASE_RESOURCE_EXHAUSTED, "too many calls"), BASE_REASON_NONE);
-    cr_assert_eq(reason_arrived(t, BASE_NOT_FOUND, "table \"no space\""), BASE_REASON_NONE);
+    cr_assert_eq(reason_arrived(t, BASE_RESOURCE_EXHAUSTED, "no space"), BASE_REASON_NONE);
 }
 
 /* Clients follow the leader of a replicated group by what its other members answer, also when those

@@ -26,7 +26,6 @@ static size_t carriers(const struct echo *t)
 /* From here on every call is carried, however slow the machine is. */
 static CH_WAITS void connect_busy(struct echo *t)
 {
-    ch_cell_level_learn(t->env, BASE_BYTES_LIT("4"));
     t->client_options.carried = true;
     echo_connect(t);
     act(t, echo_request(t, "first"), NULL);
@@ -128,7 +127,7 @@ RPC_TEST(a_client_that_keeps_its_carrier_does_not_hold_up_a_stop)
     cr_assert_lt(ch_now(t->env), deadline);
 }
 
-RPC_TEST(an_older_server_gets_ordinary_calls)
+RPC_TEST(a_server_without_carriers_gets_ordinary_calls)
 {
     struct base_status status;
     connect_busy(t);

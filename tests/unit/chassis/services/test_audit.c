@@ -41,7 +41,6 @@ static CH_WAITS struct base_status append(void *self,
 
 struct story {
     void (*run)(struct ch_env *env) CH_WAITS_SLOT;
-    const char *level;
 };
 
 static int story_main(struct ch_env *env, void *arg)
@@ -50,7 +49,6 @@ static int story_main(struct ch_env *env, void *arg)
     const struct story *story = arg;
 
     store.env = env;
-    ch_cell_level_learn(env, base_bytes_str(story->level));
     OK(ch__audit_start(env, append, NULL, "server/0"));
     story->run(env);
     ch_audit_stop(env);
@@ -164,7 +162,7 @@ static CH_WAITS void names(struct ch_env *env)
 
 Test(audit, a_record_has_names_and_no_values)
 {
-    simulate((struct story){ names, "4" });
+    simulate((struct story){ names });
 }
 
 /* "OUTCOME DETAILS" of a call whose status was OK. */
@@ -264,7 +262,7 @@ static CH_WAITS void floods(struct ch_env *env)
 
 Test(audit, refusals_are_rate_limited_and_all_counted)
 {
-    simulate((struct story){ floods, "4" });
+    simulate((struct story){ floods });
 }
 
 /* Returns how many records it has caused. */
@@ -295,7 +293,7 @@ static CH_WAITS void reused_name(struct ch_env *env)
 
 Test(audit, an_operation_is_recorded_again_each_hour_and_on_each_connection)
 {
-    simulate((struct story){ reused_name, "4" });
+    simulate((struct story){ reused_name });
 }
 
 static CH_WAITS void many_names(struct ch_env *env)
@@ -315,7 +313,7 @@ static CH_WAITS void many_names(struct ch_env *env)
 
 Test(audit, a_flood_of_operations_is_counted_and_hides_no_other_caller)
 {
-    simulate((struct story){ many_names, "4" });
+    simulate((struct story){ many_names });
 }
 
 /* ---- outages ---- */
@@ -354,23 +352,5 @@ static CH_WAITS void outage(struct ch_env *env)
 
 Test(audit, an_outage_delays_one_change_and_is_reported)
 {
-    simulate((struct story){ outage, "4" });
-}
-
-static CH_WAITS void older_cluster(struct ch_env *env)
-{
-    store.answer = BASE_UNIMPLEMENTED;
-    change(NULL);
-    ch_sleep_until(env, ch_in(env, CH_S));
-    cr_assert_str_eq(troubles(), "");
-    cr_assert_eq(counted("lost"), 0);
-    store.answer = BASE_OK; /* the level has risen, and this process has not heard of it yet */
-    change(NULL);
-    ch_sleep_until(env, ch_in(env, CH_S));
-    cr_assert_eq(store.count, 1);
-}
-
-Test(audit, the_clustermaster_decides_whether_there_is_a_log)
-{
-    simulate((struct story){ older_cluster, "3" });
+    simulate((struct story){ outage });
 }

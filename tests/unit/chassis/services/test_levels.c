@@ -26,7 +26,7 @@ static const char *line_of(FILE *file)
 Test(levels, the_manual_has_the_table_of_the_code)
 {
     struct base_arena arena = { 0 };
-    FILE *page = fopen(SOURCE_DIR "/docs/operate/older-releases.md", "re");
+    FILE *page = fopen(SOURCE_DIR "/docs/operate/upgrade.md", "re");
 
     cr_assert(page);
     cr_assert(!ch_level_find(0) && !ch_level_find(NEWEST_LEVEL + 1));
@@ -35,12 +35,10 @@ Test(levels, the_manual_has_the_table_of_the_code)
     cr_assert_str_eq(line_of(page), "|---|---|---|");
     for (uint32_t number = NEWEST_LEVEL; number > 0; number--) {
         const struct ch_level *level = ch_level_find(number);
-        const char *link =
-            number > 1 ? base_arena_printf(&arena, "[%u](#below-level-%u)", number, number) : "1";
 
         cr_assert(level && level->features, "chassis/src/env/levels.c lacks level %u", number);
         const char *row =
-            base_arena_printf(&arena, "|%s|%s|%s|", link, level->releases, level->features);
+            base_arena_printf(&arena, "|%u|%s|%s|", number, level->releases, level->features);
 
         cr_assert(strcmp(line_of(page), row) == 0, "the page needs this row:\n%s", row);
     }
@@ -67,6 +65,18 @@ Test(levels, the_table_ends_with_the_last_release_of_each_level)
         above = number;
     }
     cr_assert_eq(above, 1);
+    fclose(commits);
+}
+
+/* After a release, this fails until the floor has risen to that release's level. */
+Test(levels, the_floor_is_the_level_of_the_previous_release)
+{
+    FILE *commits = fopen(SOURCE_DIR "/tests/clients/released/commits.txt", "re");
+
+    cr_assert(commits);
+    cr_assert_eq(*line_of(commits), '#');
+    cr_assert_eq(ch_level_parse(base_bytes_str(strrchr(line_of(commits), ' ') + 1)),
+                 CH_LEVEL_FLOOR);
     fclose(commits);
 }
 

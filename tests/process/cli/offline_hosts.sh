@@ -1,0 +1,75 @@
+#!/usr/bin/env bash
+# An offline upgrade on several hosts refuses while an older machine runs, and keeps out a host that the operator forgot. A damaged cluster is
+# recovered once its survivors have the new binaries. The hosts are network namespaces.   offline_hosts.sh STRATA
+set -uo pipefail
+new=$(readlink -f "$1") here=$(dirname "$(readlink -f "$0")") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-offline-XXXXXX")
+export DATASTORE_PROJECT_ID=p
+# shellcheck source=tests/process/cli/expect.sh
+. "$here/expect.sh"
+# shellcheck source=tests/fleet/hosts.sh
+. "$here/../../fleet/hosts.sh"
+trap 'hosts_remove; rm -rf "$dir"' EXIT
+hosts_make 4 || { echo "network namespaces are not permitted here"; exit 77; }
+level=$(sed -n 's/^set(STRATA_LEVEL \([0-9]*\)).*/\1/p' "$here/../../../CMakeLists.txt")
+at_level() { "$here/../../support/other-version" "${new%/bin/*}" "$dir/$1" "0.$1.0" --level "$1" && echo "$dir/$1/bin/strata"; }
+old=$(at_level $((level - 1))) next=$(at_level $((level + 1)))
+
+# use STRATA HOST: from now on "$strata" runs that program on that host.
+use() {
+  strata=$dir/strata
+  printf '#!/bin/sh\nSTRATA_DIR=%s exec ip netns exec %s %s "$@"\n' "$dir/h$2" "$space$2" "$1" >"$strata"
+  chmod +x "$strata"
+}
+# Starts hosts as their service does. An init hands over to the version that its machine has stored.
+boot() { for host in "${@:2}"; do (on "$host" "$1" machine-init >"$dir/h$host.log" 2>&1 &); done; }
+stop() { for host in "$@"; do use "$new" "$host" && shows 'is down' down --yes; done; }
+upgrade() { for host in "${@:2}"; do use "$1" "$host" && shows 'this machine is upgraded' upgrade offline --yes; done; }
+
+on 1 "$old" cluster init --advertise "$net.1" --no-limits --shards 1 >/dev/null || exit 1
+for host in 2 3; do strata=$old host_join $host "$(on 1 "$old" machine token)" --no-limits >/dev/null || exit 1; done
+use "$old" 1
+soon '1 of the disks without loss of data, 1 of the machines' status
+strata=$old host_join 4 "$(on 1 "$old" machine token)" --no-limits >/dev/null || exit 1
+shows '' put Order/1 '{"state": "kept"}'
+
+echo "m3 still runs, and is then forgotten"
+stop 1 2 4
+use "$new" 1
+refuses 'machine m3 of main still runs an older release' upgrade offline --yes
+host_kill 3
+upgrade "$new" 1 2 4
+boot "$new" 1 2 4
+use "$new" 1
+soon "feature level $level" upgrade status
+soon kept get Order/1
+boot "$new" 3
+until grep -qs 'run strata upgrade offline there' "$dir/h3.log"; do
+  ((SECONDS < 300)) || { fail "the old agent is not refused: $(tail "$dir/h3.log")"; exit 1; }
+  sleep 0.2
+done
+until grep -qrs 'm3 has not reported version' "$dir/h3/machines/m3/agent/logs" "$dir/h3.log"; do
+  ((SECONDS < 300)) || { fail "the old tasks are not kept out: $(tail "$dir"/h3/machines/m3/agent/logs/*)"; exit 1; }
+  sleep 0.2
+done
+stop 3
+upgrade "$new" 3
+boot "$new" 3
+use "$new" 1
+soon 'is healthy' status
+soon '1 of the disks without loss of data, 1 of the machines' status
+[[ $("$strata" names /main/unconfirmed) != *unconfirmed/m* ]] || fail "marks are left: $("$strata" names /main/unconfirmed)"
+
+echo "m2 and m3 are lost, and the command is of a later release"
+host_kill 2
+host_kill 3
+use "$next" 1
+refuses 'machine m4 runs an older release' recover cluster --lost m2,m3 --yes
+stop 1 4
+upgrade "$next" 1 4
+boot "$next" 1 4
+use "$next" 1
+soon 'It knows' recover cluster --lost m2,m3 --dry-run
+shows 'The cluster is recovered' recover cluster --lost m2,m3 --yes
+shows "feature level $((level + 1))" upgrade status
+shows kept get Order/1
+exit $failed
