@@ -1,5 +1,5 @@
 /* chassis/floor.h: keeps programs out of a cluster whose feature level is below the floor
- * (chassis/version.h). They would write formats there that the cluster's other programs cannot read.
+ * (chassis/version.h). They would write formats that the cluster's other programs cannot read.
  *
  * A daemon learns the level before it first writes, and notes it in its data directory. So a later
  * start does not depend on the clustermasters. */

@@ -24,6 +24,13 @@ use() {
 boot() { for host in "${@:2}"; do (on "$host" "$1" machine-init >"$dir/h$host.log" 2>&1 &); done; }
 stop() { for host in "$@"; do use "$new" "$host" && shows 'is down' down --yes; done; }
 upgrade() { for host in "${@:2}"; do use "$1" "$host" && shows 'this machine is upgraded' upgrade offline --yes; done; }
+logged() { # TEXT PATH
+  local end=$((SECONDS + 60))
+  until grep -qrsF "$1" "$2"; do
+    ((SECONDS < end)) || { fail "never \"$1\" in $2"; exit 1; }
+    sleep 0.2
+  done
+}
 
 on 1 "$old" cluster init --advertise "$net.1" --no-limits --shards 1 >/dev/null || exit 1
 for host in 2 3; do strata=$old host_join $host "$(on 1 "$old" machine token)" --no-limits >/dev/null || exit 1; done
@@ -42,15 +49,13 @@ boot "$new" 1 2 4
 use "$new" 1
 soon "feature level $level" upgrade status
 soon kept get Order/1
+logs=$dir/h3/machines/m3/agent/logs
+rm "$logs"/*
 boot "$new" 3
-until grep -qs 'run strata upgrade offline there' "$dir/h3.log"; do
-  ((SECONDS < 300)) || { fail "the old agent is not refused: $(tail "$dir/h3.log")"; exit 1; }
-  sleep 0.2
-done
-until grep -qrs 'm3 has not reported version' "$dir/h3/machines/m3/agent/logs" "$dir/h3.log"; do
-  ((SECONDS < 300)) || { fail "the old tasks are not kept out: $(tail "$dir"/h3/machines/m3/agent/logs/*)"; exit 1; }
-  sleep 0.2
-done
+logged 'run strata upgrade offline there' "$dir/h3.log"
+logged '/main/blockmaster: no member is registered' "$logs" # Its tasks have started, and find nobody.
+shows /main/unconfirmed/m3 names /main/unconfirmed
+! grep -r 'listens on' "$logs"/{query,tablet}server* || fail "an old task serves clients"
 stop 3
 upgrade "$new" 3
 boot "$new" 3
