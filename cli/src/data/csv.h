@@ -9,7 +9,7 @@
 #ifndef CLI_CSV_H
 #define CLI_CSV_H
 
-#include "import/spelling.h"
+#include "spelling.h"
 
 #define CLI_TYPES_COLUMN "__types__"
 

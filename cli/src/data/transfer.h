@@ -40,12 +40,6 @@ void cli_transfer_begin(struct cli_transfer *t, const char *kind, const struct c
 /* The database's name in the txlayer. */
 const char *cli_transfer_database(const struct cli_transfer *t);
 
-/* The work of the two commands, for other callers. `kind` is that of a table's rows. The check
- * needs no connection, and also applies the service's rules for entities. */
-struct base_status cli_import_check(const struct cli_transfer *t,
-                                    const char *kind) CH_WAITS BASE_MUST_CHECK;
-struct base_status cli_import_store(struct cli_transfer *t,
-                                    const char *kind) CH_WAITS BASE_MUST_CHECK;
 /* Writes all namespaces into a directory, in the format of Google's managed export. A half-filled
  * database gives a warning and an empty export. */
 struct base_status cli_export_all(struct cli_transfer *t) CH_WAITS BASE_MUST_CHECK;

@@ -11,6 +11,7 @@
 #include "common/paths.h"
 #include "data/index_file.h"
 #include "data/transfer.h"
+#include "import/import.h"
 #include "load_exports.h"
 #include "load_tables.h"
 #include "queryapi/emulator.h"

@@ -11,7 +11,7 @@
 
 #include "base/codec.h"
 #include "data/csv.h"
-#include "data/import/input.h"
+#include "import/input.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 
 #define ADMIN(NAME)                                             \

@@ -1,7 +1,7 @@
 if(TARGET strata)
   strata_test(test_cli_args SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_args.c DEPS cli_command)
   strata_test(test_cli_output SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_output.c DEPS cli_output chassis_sim)
-  strata_test(test_cli_import SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_import.c DEPS cli_data chassis_sim)
+  strata_test(test_cli_import SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_import.c DEPS cli_import chassis_sim)
   strata_test(test_cli_digest SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_digest.c DEPS cli_copy)
   strata_test(test_cli_pace SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_pace.c DEPS cli_copy)
   strata_test(test_cli_proxy SOURCES ${CMAKE_CURRENT_LIST_DIR}/test_cli_proxy.c DEPS cli_copy)

@@ -1,8 +1,8 @@
 /* A number or time is read in each usual spelling and in no doubtful one, and duplicate keys are
  * found even when few of them fit in memory. */
 #include "chassis/sim.h"
-#include "data/import/duplicates.h"
-#include "data/import/spelling.h"
+#include "import/duplicates.h"
+#include "data/spelling.h"
 #include "test.h"
 
 /* `shown` NULL: the text is refused. */

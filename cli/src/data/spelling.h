@@ -2,7 +2,7 @@
 #ifndef CLI_SPELLING_H
 #define CLI_SPELLING_H
 
-#include "data/entity.h"
+#include "entity.h"
 
 /* What a cell is stored as. CLI_AS_JSON is an array or an embedded entity. */
 enum cli_as {

@@ -6,7 +6,7 @@
 
 #include "data/transfer.h"
 #include "input.h"
-#include "spelling.h"
+#include "data/spelling.h"
 
 enum { TITLE_ROWS_MAX = 20 };
 

@@ -9,7 +9,7 @@
 #include "data/csv.h"
 #include "parts.h"
 #include "queryapi/check.h"
-#include "spelling.h"
+#include "data/spelling.h"
 
 enum {
     CLI_INNER_COLUMNS_MAX = CLI_COLUMNS_MAX / 2, /* flags may name as many again */

@@ -4,8 +4,8 @@
 #ifndef CLI_DIALECT_H
 #define CLI_DIALECT_H
 
-#include "data/import/columns.h"
-#include "data/import/records.h"
+#include "import/columns.h"
+#include "import/records.h"
 
 enum cli_dialect { CLI_PLAIN, CLI_MONGODB, CLI_DYNAMODB, CLI_BIGQUERY };
 

@@ -2,8 +2,10 @@
  * are replaced.
  *
  * A table or JSON file is read through before anything is stored: once for the types of its columns
- * (import/source.h), and once to check its entities and keys. So a malformed line does not leave
+ * (source.h), and once to check its entities and keys. So a malformed line does not leave
  * half a file behind, whose rows without keys a second try would store again. */
+#include "import.h"
+
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <sys/param.h>
@@ -11,12 +13,11 @@
 #include <unistd.h>
 
 #include "common/origin.h"
-#include "import/foreign.h"
-#include "import/source.h"
+#include "foreign.h"
+#include "source.h"
 #include "queryapi/path.h"
 #include "queryapi/weight.h"
 #include "strata/queryapi/v1/indexes.strata.h"
-#include "transfer.h"
 
 enum { KEYS_IN_MEMORY = 1 << 18, PROGRESS_EVERY = 64, COMMIT_ENTITIES = 2000, COMMITS_MAX = 4 };
 enum {
