@@ -1,5 +1,9 @@
 /* proto_json_time.c: see proto_json.h. Days follow the proleptic Gregorian calendar, as in RFC
- * 3339. */
+ * 3339.
+ *
+ * gmtime_r and timegm are no substitute. They count leap seconds if the machine's time zone does,
+ * as right/UTC does, so a user's timestamp would shift by 27 seconds. With them a conversion also
+ * takes about twice as long. */
 #include <stdio.h>
 
 #include "proto_json.h"

@@ -385,6 +385,20 @@ Test(proto_json, calendar)
     }
 }
 
+/* A Timestamp has no leap seconds, but in this time zone the C library's calendar has them. */
+Test(proto_json, calendar_ignores_the_time_zone)
+{
+    char text[CH__TIME_TEXT_MAX];
+    int64_t seconds;
+    int32_t nanos;
+    setenv("TZ", "right/UTC", 1);
+    tzset();
+    cr_assert(ch__timestamp_to_text(1500000000, 0, text));
+    cr_assert_str_eq(text, "2017-07-14T02:40:00Z");
+    cr_assert(ch__timestamp_from_text(base_bytes_str(text), &seconds, &nanos));
+    cr_assert_eq(seconds, 1500000000);
+}
+
 /* A request that changes some fields names them; those alone are taken over, also when that clears
  * them. */
 Test(proto_json, paths_of_a_field_mask)
