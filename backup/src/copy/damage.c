@@ -1,6 +1,7 @@
 /* damage.c: see damage.h. */
 #include "damage.h"
 
+#include "base/hex.h"
 #include "tablet/checker.h"
 #include "tablet/damage.h"
 #include "txlayer/generations.h"
@@ -18,10 +19,8 @@ static const char *key_text(struct base_arena *arena, struct base_bytes key, con
     struct base_buf text = { 0 };
     if (!key.len)
         return if_empty;
-    for (size_t i = 0; i < key.len && i < KEY_SHOWN; i++) {
-        uint8_t c = key.data[i];
-        base_buf_printf(&text, c < ' ' || c > '~' || strchr("%'\\", c) ? "%%%02x" : "%c", c);
-    }
+    base_percent_put(&text, base_bytes(key.data, key.len < KEY_SHOWN ? key.len : KEY_SHOWN),
+                     " !\"#$&()*+,-./:;<=>?@[]^_`{|}~");
     return base_arena_printf(arena, "'%s'%s", base_buf_keep_str(arena, &text),
                              key.len > KEY_SHOWN ? "..." : "");
 }

@@ -4,31 +4,21 @@
 #include <stdio.h>
 #include <zlib.h>
 
+#include "base/hex.h"
 #include "cipher.h"
 
 enum { SLICE = 256 << 10, LEVEL = 1 /* of 9: the fastest */ };
 
-static const char hex[] = "0123456789abcdef";
-
 void bak__chunk_name(const uint8_t digest[BAK__DIGEST], char name[BAK__NAME_MAX])
 {
-    char text[2 * BAK__DIGEST + 1] = "";
-    for (size_t i = 0; i < BAK__DIGEST; i++) {
-        text[2 * i] = hex[digest[i] >> 4];
-        text[2 * i + 1] = hex[digest[i] & 15];
-    }
+    char text[2 * BAK__DIGEST + 1];
+    base_hex_write(text, base_bytes(digest, BAK__DIGEST));
     snprintf(name, BAK__NAME_MAX, "chunks/%.2s/%s", text, text);
 }
 
 bool bak__digest_parse(const char *text, uint8_t digest[BAK__DIGEST])
 {
-    for (size_t i = 0; i < 2 * BAK__DIGEST; i++) {
-        const char *at = text[i] ? strchr(hex, text[i]) : NULL;
-        if (!at)
-            return false;
-        digest[i / 2] = (uint8_t)(digest[i / 2] << 4 | (at - hex));
-    }
-    return text[2 * BAK__DIGEST] == '\0';
+    return strlen(text) == 2 * BAK__DIGEST && base_hex_read(base_bytes_str(text), digest);
 }
 
 static CH_WAITS void digest_of(const struct bak_store *store, struct base_bytes content,

@@ -9,6 +9,8 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
+#include "base/hex.h"
+
 enum { SALT = 32, NONCE = 12, TAG = 16, SLICE = 256 << 10 };
 
 static void derive(const struct bak_key *key, struct base_bytes salt, const char *info,
@@ -32,18 +34,11 @@ static void derive(const struct bak_key *key, struct base_bytes salt, const char
 
 /* ---- keys ---- */
 
-/* `text` has room for the digits and a NUL. */
-static void hex_write(char *text, const uint8_t *bytes, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        snprintf(text + 2 * i, 3, "%02x", bytes[i]);
-}
-
 static void id_derive(struct bak_key *key)
 {
     uint8_t id[BAK_KEY_BYTES];
     derive(key, BASE_BYTES_EMPTY, "strata backup 1 id", id);
-    hex_write(key->id, id, BAK_KEY_ID_DIGITS / 2);
+    base_hex_write(key->id, base_bytes(id, BAK_KEY_ID_DIGITS / 2));
 }
 
 void bak_key_generate(struct bak_key *key)
@@ -55,7 +50,7 @@ void bak_key_generate(struct bak_key *key)
 const char *bak_key_text(struct base_arena *arena, const struct bak_key *key)
 {
     char digits[2 * BAK_KEY_BYTES + 1];
-    hex_write(digits, key->secret, BAK_KEY_BYTES);
+    base_hex_write(digits, base_bytes(key->secret, BAK_KEY_BYTES));
     return base_arena_printf(arena, BAK_KEY_PREFIX "%s", digits);
 }
 

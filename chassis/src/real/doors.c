@@ -1,7 +1,6 @@
 /* doors.c: see doors.h. */
 #include "doors.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "chassis/net.h"
 
 /* A server and its clients must agree on this, so only the text decides. The kernel's answer could
@@ -33,12 +33,12 @@ bool ch__door_uri(const char *address, char uri[CH__SOCKET_URI_MAX])
     char path[CH__SOCKET_PATH_MAX];
     if (!ch__door_socket(address, path))
         return false;
-    uri = stpcpy(uri, "unix:");
+    struct base_buf text = { 0 };
     for (const char *c = path; *c; c++)
         if (c[0] != '/' || c[1] != '/') /* "//" would begin a host's name */
-            uri += snprintf(uri, sizeof("%FF"),
-                            isalnum((uint8_t)*c) || strchr("/-_.:", *c) ? "%c" : "%%%02X",
-                            (uint8_t)*c);
+            base_percent_put(&text, base_bytes(c, 1), "/-_.:");
+    snprintf(uri, CH__SOCKET_URI_MAX, "unix:%.*s", BASE_FMT(base_buf_bytes(&text)));
+    base_buf_free(&text);
     return true;
 }
 

@@ -1,4 +1,5 @@
 /* address.c: the URLs of buckets, objects and STS. See s3_int.h. */
+#include "base/hex.h"
 #include "s3_int.h"
 
 #define DIGITS "0123456789"
@@ -71,10 +72,6 @@ struct base_status ch__s3_bucket_address(const char *endpoint, const char *regio
 const char *ch__s3_escaped(struct base_arena *arena, const char *text, const char *also_plain)
 {
     struct base_buf out = { 0 };
-    for (; *text; text++)
-        if (strchr(CH__S3_ALNUM ".-_~", *text) || strchr(also_plain, *text))
-            base_buf_put_u8(&out, (uint8_t)*text);
-        else
-            base_buf_printf(&out, "%%%02X", (uint8_t)*text);
+    base_percent_put(&out, base_bytes_str(text), base_arena_printf(arena, ".-_~%s", also_plain));
     return base_buf_keep_str(arena, &out);
 }

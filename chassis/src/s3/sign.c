@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "s3_int.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
@@ -46,10 +47,7 @@ static struct digest hmac(const void *key, size_t key_len, const char *text)
 
 static const char *hex(struct base_arena *arena, struct digest digest)
 {
-    char *text = base_arena_alloc(arena, 2 * SHA256_BYTES + 1);
-    for (size_t i = 0; i < SHA256_BYTES; i++)
-        snprintf(text + 2 * i, 3, "%02x", digest.bytes[i]);
-    return text;
+    return base_hex_of(arena, base_bytes(digest.bytes, SHA256_BYTES));
 }
 
 /* "": the URL has no such part. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/hex.h"
 #include "base/mentions.h"
 #include "rpc/rpc_server_int.h"
 
@@ -141,8 +142,7 @@ void ch__traces_text(struct ch_env *env, struct base_arena *arena, struct base_b
     base_buf_put_str(out, "the slowest traces kept here; strata trace ID shows one\n");
     for (size_t i = 0; i < reply->n_traces; i++) {
         const span_t *root = reply->traces[i]->root;
-        for (size_t at = 0; at < reply->traces[i]->id.len; at++)
-            base_buf_printf(out, "%02x", reply->traces[i]->id.data[at]);
+        base_buf_put_str(out, base_hex_of(arena, ch_bytes_of(reply->traces[i]->id)));
         base_buf_printf(out, " %10.3f ms  %-18s %.*s\n", (double)root->duration_ns / 1e6,
                         base_code_name(root->code), BASE_FMT(ch_bytes_of(root->name)));
     }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "trust_int.h"
 
 enum { HOSTS_MAX = 1000, URI_MAX = 2 * CH_IDENTITY_NAME_MAX + 20, SERIAL_BITS = 128 };
@@ -347,14 +348,14 @@ struct base_status ch_certificate_read(struct base_bytes pem, struct ch_certific
                                 "the certificate's serial number is too long");
     }
     BASE_ASSERT(X509_digest(certificate, EVP_sha256(), digest, NULL) == 1);
-    ch__hex(digest, sizeof(digest), facts->fingerprint);
-    ch__hex(ASN1_STRING_get0_data(serial), serial_len, facts->serial);
+    base_hex_write(facts->fingerprint, base_bytes(digest, sizeof(digest)));
+    base_hex_write(facts->serial, base_bytes(ASN1_STRING_get0_data(serial), serial_len));
     facts->from = seconds_of(X509_get0_notBefore(certificate));
     facts->until = seconds_of(X509_get0_notAfter(certificate));
     facts->lifetime_s = facts->until - facts->from - EARLIER_S;
     facts->identity = identity_of(certificate);
     if (X509_pubkey_digest(certificate, EVP_sha256(), digest, NULL) == 1)
-        ch__hex(digest, sizeof(digest), facts->identity.key);
+        base_hex_write(facts->identity.key, base_bytes(digest, sizeof(digest)));
     X509_free(certificate);
     ERR_clear_error(); /* of a name that did not decode */
     return BASE_STATUS_OK;

@@ -4,6 +4,7 @@
 #include <openssl/x509.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "trust_int.h"
 
 static const char endorsement_name[] = "Strata key endorsement";
@@ -29,7 +30,7 @@ static bool fingerprint_of(const X509 *certificate, char fingerprint[CH_FINGERPR
     uint8_t digest[32];
     if (X509_pubkey_digest(certificate, EVP_sha256(), digest, NULL) != 1)
         return false;
-    ch__hex(digest, sizeof(digest), fingerprint);
+    base_hex_write(fingerprint, base_bytes(digest, sizeof(digest)));
     return true;
 }
 

@@ -3,6 +3,7 @@
 
 #include <openssl/rand.h>
 
+#include "base/hex.h"
 #include "chassis/certificate.h"
 
 struct base_status ch__crypto_fail(enum base_code code, const char *what)
@@ -34,28 +35,18 @@ void ch__private_key_put(EVP_PKEY *key, struct base_buf *out)
     ch__bio_take(bio, out);
 }
 
-void ch__hex(const uint8_t *data, size_t len, char *out)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < len; i++) {
-        *out++ = digits[data[i] >> 4];
-        *out++ = digits[data[i] & 15];
-    }
-    *out = '\0';
-}
-
 void ch__random_hex(size_t len, char *out)
 {
     uint8_t bytes[32];
     BASE_ASSERT(len <= sizeof(bytes) && RAND_bytes(bytes, (int)len) == 1);
-    ch__hex(bytes, len, out);
+    base_hex_write(out, base_bytes(bytes, len));
 }
 
 void ch__sha256_hex(struct base_bytes data, char out[65])
 {
     uint8_t digest[32];
     BASE_ASSERT(EVP_Digest(data.data, data.len, digest, NULL, EVP_sha256(), NULL) == 1);
-    ch__hex(digest, sizeof(digest), out);
+    base_hex_write(out, base_bytes(digest, sizeof(digest)));
 }
 
 bool ch__name_valid(const char *name)

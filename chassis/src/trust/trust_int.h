@@ -26,7 +26,6 @@ void ch__bio_take(BIO *bio, struct base_buf *out);
 void ch__private_key_put(EVP_PKEY *key, struct base_buf *out); /* PKCS#8, PEM */
 
 /* Each writes two digits a byte, and a NUL. */
-void ch__hex(const uint8_t *data, size_t len, char *out);
 void ch__random_hex(size_t len, char *out);
 void ch__sha256_hex(struct base_bytes data, char out[65]);
 

@@ -3,6 +3,7 @@
 #include <openssl/rand.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "chassis/company.h"
 #include "chassis/naming.h"
 #include "clustermgr/doors.h"
@@ -135,11 +136,12 @@ static CH_WAITS struct base_status monitor_create(struct cli *cli, const char *p
 {
     unsigned char secret[SECRET_BYTES];
     char hash[CH_FINGERPRINT_MAX];
-    const char *token = "strata-monitor.";
 
     BASE_ASSERT(RAND_bytes(secret, sizeof(secret)) == 1);
-    for (size_t i = 0; i < sizeof(secret); i++)
-        token = base_arena_printf(&cli->arena, "%s%02x", token, secret[i]);
+    const char *token =
+        base_arena_printf(&cli->arena, "strata-monitor.%s",
+                          base_hex_of(&cli->arena, base_bytes(secret, sizeof(secret))));
+
     ch_secret_hash(token, hash);
     BASE_TRY(name_set(cli, path, hash, 0));
     printf("%s\n", token);

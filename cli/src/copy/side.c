@@ -1,9 +1,8 @@
 /* side.c: see side.h. */
 #include "side.h"
 
-#include <ctype.h>
-
 #include "base/backoff.h"
+#include "base/hex.h"
 #include "chassis/levels.h"
 #include "chassis/net.h"
 
@@ -119,9 +118,7 @@ static void routing_put(struct base_buf *out, const char *prefix, const Protobuf
         if (text->len)
             base_buf_printf(out, "%s%s%s%s=", out->len ? "&" : "", prefix, *prefix ? "." : "",
                             names[i]);
-        for (size_t at = 0; at < text->len; at++)
-            base_buf_printf(out, isalnum(text->data[at]) || text->data[at] == '-' ? "%c" : "%%%02X",
-                            text->data[at]);
+        base_percent_put(out, ch_bytes_of(*text), "-");
     }
 }
 

@@ -1,9 +1,9 @@
 /* page.c: strata page shows an admin page of any process, or changes one of its live settings. It
  * calls the process itself (strata.chassis.v1.Pages), which checks the caller's certificate.
  * strata setting changes one for all tasks, and for good. */
-#include <ctype.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "chassis/config.h"
 #include "show.h"
 #include "strata/chassis/v1/pages.strata.h"
@@ -45,11 +45,10 @@ static CH_WAITS struct base_status address_find(struct cli *cli, const char *nam
 
 static const char *escaped(struct cli *cli, const char *setting)
 {
-    char *query = base_arena_calloc(&cli->arena, strlen(setting) + 1, 3), *end = query;
+    struct base_buf query = { 0 };
 
-    for (const unsigned char *at = (const unsigned char *)setting; *at; at++)
-        end += snprintf(end, sizeof("%XX"), isalnum(*at) || *at == '=' ? "%c" : "%%%02X", *at);
-    return query;
+    base_percent_put(&query, base_bytes_str(setting), "=");
+    return base_buf_keep_str(&cli->arena, &query);
 }
 
 static CH_WAITS int page_show(struct cli *cli, const struct cli_args *args)

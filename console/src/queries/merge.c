@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/codec.h"
+#include "base/hex.h"
 #include "chassis/query_stats.h"
 #include "chassis/sample.h"
 
@@ -116,10 +117,7 @@ static void sum_finish(const struct sum *sum, struct base_arena *arena)
     shape->p99_ns = (double)MIN(ch_bucket_middle(bucket), sum->longest_ns);
     if (!sum->trace)
         return;
-    struct base_buf id = { 0 };
-    for (size_t i = 0; i < sum->trace->id.len; i++)
-        base_buf_printf(&id, "%02x", sum->trace->id.data[i]);
-    shape->trace = ch_data_of(base_buf_keep(arena, &id));
+    shape->trace = ch_data_str(base_hex_of(arena, ch_bytes_of(sum->trace->id)));
     shape->trace_ns = (double)sum->trace->duration_ns;
 }
 

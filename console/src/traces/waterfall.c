@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
+
 typedef Strata__Chassis__V1__Span span_t;
 #define KIND(NAME) STRATA__CHASSIS__V1__SPAN__KIND__##NAME
 
@@ -200,10 +202,9 @@ CONSOLE_PB(Trace) * console__waterfall(const Strata__Chassis__V1__Trace *trace, 
                                        struct base_arena *arena)
 {
     CONSOLE_PB(Trace) *out = CONSOLE_NEW(arena, Trace, trace);
-    struct fall fall = { trace, "", base_arena_printf(arena, "/%s/", cell), census, arena, out };
+    const char *id = base_hex_of(arena, ch_bytes_of(trace->id));
+    struct fall fall = { trace, id, base_arena_printf(arena, "/%s/", cell), census, arena, out };
 
-    for (size_t i = 0; i < trace->id.len; i++)
-        fall.id = base_arena_printf(arena, "%s%02x", fall.id, trace->id.data[i]);
     out->spans = BASE_NEW_ARRAY(arena, CONSOLE_PB(Span) *, count_of(root));
     out->path = BASE_NEW_ARRAY(arena, CONSOLE_PB(Share) *, 2 * count_of(root));
     walk(&fall, root, 0, true);

@@ -8,6 +8,7 @@
 #include "google/firestore/admin/v1/operation.pb-c.h"
 
 #include "base/codec.h"
+#include "base/hex.h"
 #include "upkeep/upkeep.h"
 
 #define ADMIN(Type) Google__Firestore__Admin__V1__##Type
@@ -139,12 +140,6 @@ static ADMIN(Field) * field_message(struct qry_request *request, const struct fi
     return out;
 }
 
-static void put_hex(struct base_buf *out, struct base_bytes bytes)
-{
-    for (size_t i = 0; i < bytes.len; i++)
-        base_buf_printf(out, "%02x", bytes.data[i]);
-}
-
 static operation *field_operation(struct qry_request *request, const struct field_of *field,
                                   const qry_settings *settings)
 {
@@ -153,7 +148,6 @@ static operation *field_operation(struct qry_request *request, const struct fiel
     ADMIN(FieldOperationMetadata) *metadata =
         CH_MESSAGE(arena, ADMIN(FieldOperationMetadata),
                    google__firestore__admin__v1__field_operation_metadata);
-    struct base_buf id = { 0 };
     metadata->field = ch_data_str(field_name(request, field));
     metadata->state = GOOGLE__FIRESTORE__ADMIN__V1__OPERATION_STATE__SUCCESSFUL;
     metadata->ttl_config_delta =
@@ -162,15 +156,11 @@ static operation *field_operation(struct qry_request *request, const struct fiel
     metadata->ttl_config_delta->change_type = policy ? DELTA(ADD) : DELTA(REMOVE);
     if (policy && policy->offset_s > 0)
         metadata->ttl_config_delta->expiration_offset = qry_seconds(arena, policy->offset_s);
-    base_buf_put_bytes(&id, LIT(QRY_FIELD_OPERATION));
-    put_hex(&id, field->kind);
-    base_buf_put_u8(&id, '-');
-    put_hex(&id, field->property);
-    operation *out =
-        qry_operation_done(request, base_bytes_cstr(arena, base_buf_bytes(&id)), &metadata->base,
-                           &field_message(request, field, settings)->base);
-    base_buf_free(&id);
-    return out;
+    const char *id =
+        base_arena_printf(arena, QRY_FIELD_OPERATION "%s-%s", base_hex_of(arena, field->kind),
+                          base_hex_of(arena, field->property));
+    return qry_operation_done(request, id, &metadata->base,
+                              &field_message(request, field, settings)->base);
 }
 
 struct base_status qry_field_get(struct qry_request *request, void *message, void **reply)

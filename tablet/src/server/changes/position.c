@@ -2,6 +2,7 @@
 #include "position.h"
 
 #include "base/codec.h"
+#include "base/hex.h"
 #include "engine/mutation.h"
 #include "metadata/metadata_key.h"
 
@@ -9,7 +10,6 @@
 #define BAD_TOKENS(...) INVALID("Error in field 'continuation_tokens' : " __VA_ARGS__)
 
 enum { FORMAT = 1, CRC_BYTES = 4 };
-static const char digits[] = "0123456789abcdef";
 
 typedef Google__Bigtable__V2__StreamContinuationToken token_t;
 
@@ -120,9 +120,7 @@ token_t *tab_position_token(const struct tab_position *position, struct tab_span
     base_buf_put_le32(&out, base_crc32c(0, out.data, out.len));
     token_t *token = CH_MESSAGE(arena, token_t, google__bigtable__v2__stream_continuation_token);
     token->partition = tab_partition_of(rows, arena);
-    token->token = (ProtobufCBinaryData){ 2 * out.len, base_arena_alloc(arena, 2 * out.len) };
-    for (size_t i = 0; i < 2 * out.len; i++)
-        token->token.data[i] = (uint8_t)digits[out.data[i / 2] >> (i % 2 ? 0 : 4) & 15];
+    token->token = ch_data_str(base_hex_of(arena, base_buf_bytes(&out)));
     base_buf_free(&out);
     return token;
 }
@@ -134,15 +132,11 @@ struct opened { /* a token */
 
 static bool open_token(ProtobufCBinaryData text, struct base_arena *arena, struct opened *token)
 {
-    if (text.len % 2 || text.len / 2 < CRC_BYTES)
+    if (text.len / 2 < CRC_BYTES)
         return false;
     uint8_t *bytes = BASE_NEW_ARRAY(arena, uint8_t, text.len / 2);
-    for (size_t i = 0; i < text.len; i++) {
-        const char *digit = memchr(digits, text.data[i], 16);
-        if (!digit)
-            return false;
-        bytes[i / 2] = (uint8_t)(bytes[i / 2] << 4 | (digit - digits));
-    }
+    if (!base_hex_read(ch_bytes_of(text), bytes))
+        return false;
     struct base_bytes *in = &token->pieces;
     uint64_t format;
     *in = base_bytes(bytes, text.len / 2 - CRC_BYTES);
