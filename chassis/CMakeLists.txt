@@ -1,6 +1,6 @@
-# chassis: the library every service stands on, from its lowest part to its highest. `proto` needs base and protobuf-c alone, so
+# chassis: the library every service stands on, from its lowest part to its highest. `proto` needs no other part, so
 # generated code and tools use it without the rest.
-strata_part(proto PUBLIC_DEPS base PkgConfig::PROTOBUF_C DEPS PkgConfig::JANSSON m)
+strata_part(proto PUBLIC_DEPS base PkgConfig::PROTOBUF_C DEPS PkgConfig::CRYPTO PkgConfig::JANSSON m)
 strata_part(trust PUBLIC_DEPS base DEPS chassis_proto PkgConfig::CRYPTO PkgConfig::JANSSON)
 strata_part(fiber PUBLIC_DEPS base DEPS Threads::Threads boost_context)
 include(CheckLibraryExists)

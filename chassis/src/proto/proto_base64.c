@@ -1,22 +1,17 @@
 /* proto_base64.c: see proto_json.h. */
 #include "chassis/base64.h"
+
+#include <limits.h>
+#include <openssl/evp.h>
+
 #include "proto_json.h"
 
 void ch__base64_put(struct base_buf *out, struct base_bytes bytes)
 {
-    static const char alphabet[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < bytes.len; i += 3) {
-        size_t have = bytes.len - i < 3 ? bytes.len - i : 3;
-        uint32_t bits = (uint32_t)bytes.data[i] << 16;
-        if (have > 1)
-            bits |= (uint32_t)bytes.data[i + 1] << 8;
-        if (have > 2)
-            bits |= bytes.data[i + 2];
-        uint8_t *quad = base_buf_extend(out, 4);
-        for (size_t j = 0; j < 4; j++)
-            quad[j] = j > have ? '=' : (uint8_t)alphabet[bits >> (18 - 6 * j) & 63];
-    }
+    BASE_ASSERT(bytes.len <= INT_MAX / 2); /* OpenSSL counts the text in an int. */
+    uint8_t *text = base_buf_extend(out, (bytes.len + 2) / 3 * 4 + 1);
+    EVP_EncodeBlock(text, bytes.data, (int)bytes.len);
+    out->len--; /* The last byte is OpenSSL's NUL. */
 }
 
 struct base_bytes ch_base64_of(struct base_arena *arena, struct base_bytes bytes)
@@ -37,6 +32,8 @@ static int digit_of(uint8_t c)
     return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
 }
 
+/* EVP_DecodeBlock is no substitute: it knows neither the URL-safe alphabet nor text without
+ * padding, and protobuf's JSON, gRPC's metadata and tokens need those. */
 bool ch__base64_take(struct base_bytes text, struct base_arena *arena, struct base_bytes *bytes)
 {
     size_t pad = 0;
