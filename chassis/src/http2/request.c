@@ -43,7 +43,7 @@ static void metadata_add(struct ch_tcall *call, struct base_bytes name, struct b
         return;
     if (name.len < 4 || memcmp(name.data + name.len - 4, "-bin", 4) != 0)
         value = base_bytes_dup(&call->arena, value);
-    else if (!ch__base64_take(value, &call->arena, &value))
+    else if (!ch_base64_take(value, &call->arena, &value))
         return;
     if (IS(name, CH__SHARED_DEADLINE) && value.len == sizeof(ch_time) &&
         ch__shared_clock_joined()) {

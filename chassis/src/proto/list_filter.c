@@ -58,7 +58,7 @@ static int time_order(struct comparison *c, const ProtobufCMessage *time)
 {
     int64_t seconds;
     int32_t nanos;
-    if (!ch__timestamp_from_text(base_bytes_str(c->value), &seconds, &nanos)) {
+    if (!ch_timestamp_from_text(base_bytes_str(c->value), &seconds, &nanos)) {
         c->expected = "a time such as 2026-03-28T14:50:00Z";
         return 0;
     }

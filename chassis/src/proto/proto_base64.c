@@ -34,7 +34,7 @@ static int digit_of(uint8_t c)
 
 /* EVP_DecodeBlock is no substitute: it knows neither the URL-safe alphabet nor text without
  * padding, and protobuf's JSON, gRPC's metadata and tokens need those. */
-bool ch__base64_take(struct base_bytes text, struct base_arena *arena, struct base_bytes *bytes)
+bool ch_base64_take(struct base_bytes text, struct base_arena *arena, struct base_bytes *bytes)
 {
     size_t pad = 0;
     while (pad < 2 && text.len > 0 && text.data[text.len - 1] == '=') {

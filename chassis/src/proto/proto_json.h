@@ -3,6 +3,8 @@
 #ifndef CHASSIS_PROTO_JSON_H
 #define CHASSIS_PROTO_JSON_H
 
+#include "chassis/base64.h"
+#include "chassis/timestamp.h"
 #include "proto_slot.h"
 
 /* Well-known types with a JSON form of their own, told by their full name. Any other type is
@@ -41,17 +43,12 @@ bool ch__mask_from_json(struct base_bytes path, struct base_buf *out) BASE_MUST_
 enum { CH__TIME_TEXT_MAX = 40 };
 bool ch__timestamp_to_text(int64_t seconds, int32_t nanos,
                            char text[CH__TIME_TEXT_MAX]) BASE_MUST_CHECK;
-bool ch__timestamp_from_text(struct base_bytes text, int64_t *seconds,
-                             int32_t *nanos) BASE_MUST_CHECK;
 bool ch__duration_to_text(int64_t seconds, int32_t nanos,
                           char text[CH__TIME_TEXT_MAX]) BASE_MUST_CHECK;
 bool ch__duration_from_text(struct base_bytes text, int64_t *seconds,
                             int32_t *nanos) BASE_MUST_CHECK;
 
-/* proto_base64.c. Writes the standard alphabet with padding. Reads that and the URL-safe one,
- * padded or not. */
+/* proto_base64.c. Appends what ch_base64_of returns. */
 void ch__base64_put(struct base_buf *out, struct base_bytes bytes);
-bool ch__base64_take(struct base_bytes text, struct base_arena *arena,
-                     struct base_bytes *bytes) BASE_MUST_CHECK;
 
 #endif

@@ -210,7 +210,7 @@ json_t *ch__lenient_timestamp(const json_t *json)
         return NULL;
     int64_t seconds;
     snprintf(strict, sizeof(strict), "%04d-%02d-%02dT00:00:00Z", year, month, day);
-    if (*text || !ch__timestamp_from_text(base_bytes_str(strict), &seconds, &none))
+    if (*text || !ch_timestamp_from_text(base_bytes_str(strict), &seconds, &none))
         return NULL;
     int east = (hours_east * 60 + minutes_east) * (zone == '-' ? -1 : 1);
     seconds += (hour * 60 + minute - east) * 60 + second;

@@ -205,7 +205,7 @@ struct base_status ch__json_time(ProtobufCMessage *message, const json_t *json, 
     const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
     int64_t *seconds = ch__slot_at(message, fields[0].offset);
     int32_t *nanos = ch__slot_at(message, fields[1].offset);
-    if (!json_is_string(json) || !(duration ? ch__duration_from_text : ch__timestamp_from_text)(
+    if (!json_is_string(json) || !(duration ? ch__duration_from_text : ch_timestamp_from_text)(
                                      ch__json_text(json), seconds, nanos))
         return ch__json_fail(path, "expected %s",
                              duration ? "a duration such as \"1.5s\""

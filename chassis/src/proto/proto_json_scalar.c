@@ -165,7 +165,7 @@ static struct base_status read_text(struct base_arena *arena, const ProtobufCFie
         return ch__json_fail(path, "expected a string");
     if (field->reserved_flags & CH_FIELD_STRING)
         bytes = base_bytes_dup(arena, ch__json_text(json));
-    else if (!ch__base64_take(ch__json_text(json), arena, &bytes))
+    else if (!ch_base64_take(ch__json_text(json), arena, &bytes))
         return ch__json_fail(path, "expected base64");
     *slot = ch_data_of(bytes);
     return BASE_STATUS_OK;

@@ -135,7 +135,7 @@ static bool take_offset(struct base_bytes *in, int *offset)
     return true;
 }
 
-bool ch__timestamp_from_text(struct base_bytes text, int64_t *seconds, int32_t *nanos)
+bool ch_timestamp_from_text(struct base_bytes text, int64_t *seconds, int32_t *nanos)
 {
     int year, month, day, hour, minute, second, offset;
     if (!take_digits(&text, 4, '-', &year) || !take_digits(&text, 2, '-', &month) ||

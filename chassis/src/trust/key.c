@@ -67,7 +67,7 @@ struct base_status ch_key_decode(struct base_bytes text, struct base_arena *aren
                 text_take(account, key->account, sizeof(key->account)) &&
                 text_take(project, key->project, sizeof(key->project)) &&
                 ch_role_parse(role, &key->role) &&
-                ch__base64_take(base_bytes_str(public_key), arena, &key->public_key);
+                ch_base64_take(base_bytes_str(public_key), arena, &key->public_key);
     if (good) {
         key->created = created;
         key->expires = expires;

@@ -30,7 +30,7 @@ static json_t *part_decode(struct base_bytes part, struct base_arena *arena)
 {
     struct base_bytes text;
     json_t *json = NULL;
-    if (!ch__base64_take(part, arena, &text) ||
+    if (!ch_base64_take(part, arena, &text) ||
         base_status_drop(ch__json_parse(text, &json)) != BASE_OK)
         return NULL;
     return json;
@@ -147,7 +147,7 @@ struct base_status ch_token_check(struct base_bytes jwt, const struct ch_key *ke
         return refuse("it is too long");
     if (!split(jwt, &parts) || !(header = part_decode(parts.header, &arena)) ||
         !(claims = part_decode(parts.claims, &arena)) ||
-        !ch__base64_take(parts.signature, &arena, &search.signature))
+        !ch_base64_take(parts.signature, &arena, &search.signature))
         status = refuse("it is not a JWT");
     if (!base_failed(status))
         status = header_check(header);

@@ -3,22 +3,19 @@
 
 #include "backup/backup.h"
 #include "base/units.h"
+#include "chassis/timestamp.h"
 #include "cli.h"
-#include "google/protobuf/timestamp.pb-c.h"
 
 struct base_status cli_time_parse(struct cli *cli, const char *text, uint64_t *us)
 {
-    struct base_bytes json = base_bytes_str(base_arena_printf(&cli->arena, "\"%s\"", text));
-    Google__Protobuf__Timestamp *time;
-    int64_t at = 0;
+    int64_t at = 0, seconds;
+    int32_t nanos;
     ch_time age;
 
     if (base_duration_parse(text, &age))
         at = ch_wall_us(cli->env) - age / CH_US;
-    else if (base_status_drop(ch_proto_from_json(&google__protobuf__timestamp__descriptor, json,
-                                                 &cli->arena, (ProtobufCMessage **)&time)) ==
-             BASE_OK)
-        at = time->seconds * 1000000 + time->nanos / 1000;
+    else if (ch_timestamp_from_text(base_bytes_str(text), &seconds, &nanos))
+        at = seconds * 1000000 + nanos / 1000;
     if (at <= 0)
         return base_status_make(
             BASE_INVALID_ARGUMENT,

@@ -7,6 +7,8 @@
 #include <strings.h>
 #include <time.h>
 
+#include "chassis/base64.h"
+
 #define DIGITS "0123456789"
 
 enum { SPELLING_MAX = 400 }; /* bytes of a number or a time; a double has up to 309 digits */
@@ -354,14 +356,13 @@ static qry_value *rest_read(struct base_arena *arena, const char *json)
 
 static qry_value *blob_read(struct base_arena *arena, struct base_bytes text)
 {
-    for (size_t i = 0; i < text.len; i++)
-        if (text.data[i] == '"' || text.data[i] == '\0')
-            return NULL;
-    qry_value *value =
-        rest_read(arena, base_arena_printf(arena, "{\"blobValue\": \"%.*s\"}", BASE_FMT(text)));
+    qry_value *value = qry_value_new(arena, VALUE(BLOB_VALUE));
+    struct base_bytes bytes;
 
-    if (value)
-        value->exclude_from_indexes = value->blob_value.len > QRY_INDEXED_MAX;
+    if (!ch_base64_take(text, arena, &bytes))
+        return NULL;
+    value->blob_value = ch_data_of(bytes);
+    value->exclude_from_indexes = bytes.len > QRY_INDEXED_MAX;
     return value;
 }
 

@@ -36,6 +36,16 @@ Test(spelling, numbers)
     reads(CLI_AS_INTEGER, false, "1.5", NULL);
 }
 
+Test(spelling, blobs)
+{
+    reads(CLI_AS_BLOB, false, " +/8= ", "+/8=");
+    reads(CLI_AS_BLOB, false, "-_8", "+/8=");
+    reads(CLI_AS_BLOB, false, "", "");
+    reads(CLI_AS_BLOB, false, "+/8==", NULL);
+    reads(CLI_AS_BLOB, false, "+\"8=", NULL);
+    reads(CLI_AS_BLOB, false, "\\u0041A==", NULL);
+}
+
 Test(spelling, times)
 {
     const char *same[] = { "2026-04-13T18:30:00Z",        "2026-04-13 18:30",

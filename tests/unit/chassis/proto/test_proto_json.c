@@ -380,7 +380,7 @@ Test(proto_json, calendar)
         cr_assert_str_eq(text, want);
         int64_t back;
         int32_t nanos;
-        cr_assert(ch__timestamp_from_text(base_bytes_str(text), &back, &nanos));
+        cr_assert(ch_timestamp_from_text(base_bytes_str(text), &back, &nanos));
         cr_assert_eq(back, seconds);
     }
 }
@@ -395,7 +395,7 @@ Test(proto_json, calendar_ignores_the_time_zone)
     tzset();
     cr_assert(ch__timestamp_to_text(1500000000, 0, text));
     cr_assert_str_eq(text, "2017-07-14T02:40:00Z");
-    cr_assert(ch__timestamp_from_text(base_bytes_str(text), &seconds, &nanos));
+    cr_assert(ch_timestamp_from_text(base_bytes_str(text), &seconds, &nanos));
     cr_assert_eq(seconds, 1500000000);
 }
 
