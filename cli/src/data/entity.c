@@ -96,14 +96,13 @@ static qry_value *value_of(struct base_arena *arena, json_t *json)
 struct base_status cli_json_size_check(struct base_bytes json)
 {
     size_t values = 0;
-    bool in_string = false;
+    struct cli_json_scan scan = { 0 };
 
     for (size_t i = 0; json.len > QRY_ENTITY_MAX / 2 && i < json.len; i++) {
         uint8_t c = json.data[i];
 
-        i += in_string && c == '\\';
-        in_string ^= c == '"';
-        values += !in_string && (c == ',' || c == '[' || c == '{');
+        cli_json_scan_step(&scan, c);
+        values += !scan.in_string && (c == ',' || c == '[' || c == '{');
     }
     if (values > QRY_ENTITY_MAX / 2)
         return BAD("the JSON is too large for one entity, which holds at most %d bytes: it has "

@@ -25,6 +25,25 @@ void cli_entity_add(struct base_arena *arena, qry_entity *entity, struct base_by
                     qry_value *value);
 qry_mutation *cli_upsert(struct base_arena *arena, qry_entity *entity);
 
+/* ---- following JSON's text, to limit or cut it before it is parsed ---- */
+struct cli_json_scan {
+    size_t depth;   /* This many objects are open. */
+    bool in_string; /* A string has begun, and its closing quote is still to come. */
+    bool escaped;   /* The last byte was a backslash that begins an escape. */
+};
+/* Takes the next byte of any text, valid or not. Returns whether it closes an outermost object. */
+static inline bool cli_json_scan_step(struct cli_json_scan *scan, uint8_t c)
+{
+    if (scan->in_string) {
+        scan->in_string = scan->escaped || c != '"';
+        scan->escaped = !scan->escaped && c == '\\';
+        return false;
+    }
+    scan->in_string = c == '"';
+    scan->depth += c == '{';
+    return c == '}' && scan->depth > 0 && --scan->depth == 0;
+}
+
 /* ---- showing ---- */
 /* A value as JSON; text and times without quotes when `bare`. A key says where it lies, unless
  * that is beside `home`, the key of the entity that has the value. That may be NULL. */

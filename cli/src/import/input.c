@@ -32,8 +32,8 @@ struct pass {
     char bytes[CHUNK], text[CHUNK];
     /* The line under way. */
     uint64_t line;
-    size_t length, depth;
-    bool in_string, escaped;
+    size_t length;
+    struct cli_json_scan json;
     uint8_t last;
 };
 
@@ -153,15 +153,9 @@ static void line_follow(struct pass *pass, uint8_t c)
     if (c == '\n' || c == '\r') {
         pass->line += c == '\r' || pass->last != '\r';
         pass->length = 0;
-        pass->in_string = pass->escaped = false;
-    } else if (pass->in_string) {
-        pass->in_string = pass->escaped || c != '"';
-        pass->escaped = !pass->escaped && c == '\\';
-    } else if (!pass->input->table) {
-        pass->in_string = c == '"';
-        pass->depth += c == '{';
-        if (c == '}' && pass->depth > 0 && --pass->depth == 0)
-            pass->length = 0;
+        pass->json = (struct cli_json_scan){ .depth = pass->json.depth };
+    } else if (!pass->input->table && cli_json_scan_step(&pass->json, c)) {
+        pass->length = 0;
     }
     pass->last = c;
 }
@@ -173,7 +167,7 @@ static CH_WAITS struct base_status text_take(struct pass *pass, const char *text
         line_follow(pass, (uint8_t)text[i]);
     if (pass->length > CLI_LINE_BYTES_MAX + CHUNK)
         return BAD("line %" PRIu64 ": %s longer than %d bytes", pass->line,
-                   pass->depth ? "an object is" : "it is", CLI_LINE_BYTES_MAX);
+                   pass->json.depth ? "an object is" : "it is", CLI_LINE_BYTES_MAX);
     if (pass->to && fwrite(text, 1, len, pass->to) != len)
         return base_status_errno(errno, SPOOL);
     return cli_import_pause();

@@ -114,27 +114,19 @@ bool cli_looks_like_json(struct cli_reader *reader)
 /* Reads on from an opening brace. A malformed object ends early, and the parser says why. */
 static struct base_status object_take(struct cli_reader *reader)
 {
-    bool in_string = false, escaped = false;
-    size_t depth = 0;
+    struct cli_json_scan scan = { 0 };
 
     for (int c = '{', last = ','; c != EOF; c = byte_next(reader)) {
         if (reader->text.len == CLI_LINE_BYTES_MAX)
             return BAD("the object is longer than %d bytes, or is not closed", CLI_LINE_BYTES_MAX);
         base_buf_put_u8(&reader->text, (uint8_t)c);
-        if (in_string) {
-            in_string = escaped || c != '"';
-            escaped = !escaped && c == '\\';
-            if (c == '\n')
-                break;
-        } else if (c == '{' && last != ',' && last != ':' && last != '[') {
-            return BAD("the object is not closed, or a comma is missing");
-        } else if (c > ' ') {
-            in_string = c == '"';
-            depth += c == '{';
+        if (!scan.in_string && c > ' ') {
+            if (c == '{' && last != ',' && last != ':' && last != '[')
+                return BAD("the object is not closed, or a comma is missing");
             last = c;
-            if (c == '}' && --depth == 0)
-                break;
         }
+        if (cli_json_scan_step(&scan, (uint8_t)c) || (scan.in_string && c == '\n'))
+            break;
     }
     if (ferror(reader->file))
         return base_status_errno(errno, "read");
