@@ -1,5 +1,8 @@
 /* table.c: prints rows as a table whose columns are as wide as their widest cell, or as JSON. */
+#include <limits.h>
+#include <locale.h>
 #include <string.h>
+#include <wchar.h>
 
 #include "output.h"
 
@@ -39,13 +42,21 @@ void cli_table_row(struct cli_table *table, const char *const *cells)
 
 /* ---- for people ---- */
 
-/* The characters of a text in UTF-8. */
+/* The columns that a text in UTF-8 takes on a terminal, whatever the user's locale is. A character
+ * that is newer than the C library's tables counts as one. */
 static size_t width_of(const char *text)
 {
-    size_t width = 0;
+    static locale_t unicode;
+    mbstate_t state = { 0 };
+    size_t width = 0, len;
+    wchar_t c;
 
-    for (; *text; text++)
-        width += ((unsigned char)*text & 0xc0) != 0x80;
+    unicode = unicode ?: newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    locale_t before = uselocale(unicode);
+
+    for (; *text && (len = mbrtowc(&c, text, MB_LEN_MAX, &state)) <= MB_LEN_MAX; text += len)
+        width += wcwidth(c) < 0 ? 1 : (size_t)wcwidth(c);
+    uselocale(before);
     return width;
 }
 

@@ -1,6 +1,7 @@
 /* Users' text cannot act on a terminal, however it is cut into writes. Long work shows how far it
  * is: as a bar on a terminal, and as lines anywhere else. */
 #include <fcntl.h>
+#include <locale.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -120,6 +121,27 @@ Test(table, columns_fit_the_escaped_text)
     same(stderr_text(), "KEY         N\n"
                         "a\\nb\\u001b  1\n"
                         "Zürich      2\n");
+}
+
+Test(table, columns_fit_wide_and_combining_characters_in_any_locale)
+{
+    struct cli_table table;
+
+    setenv("LC_ALL", "POSIX", 1);
+    cr_assert_not_null(setlocale(LC_ALL, ""));
+    stderr_take(0);
+    cli_table_init(&table, &arena, 2, (const char *[]){ "KEY", "N" });
+    cli_table_row(&table, (const char *[]){ "東京都", "1" });
+    cli_table_row(&table, (const char *[]){ "😀", "2" });
+    cli_table_row(&table, (const char *[]){ "Zu\u0308rich", "3" });
+    cli_table_row(&table, (const char *[]){ "\U00050000", "4" }); /* Unicode has not assigned it. */
+    cli_table_print(&table, stderr);
+    same(stderr_text(), "KEY     N\n"
+                        "東京都  1\n"
+                        "😀      2\n"
+                        "Zu\u0308rich  3\n"
+                        "\U00050000       4\n");
+    cr_assert_eq(MB_CUR_MAX, 1, "the thread has its own locale again");
 }
 
 Test(table, json_has_typed_values_and_the_table_has_only_its_own_columns)
