@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 
-/* A row of the table that docs/operate/older-releases.md repeats. */
+/* A row of the table that docs/operate/upgrade.md repeats. */
 struct ch_level {
     const char *releases; /* the versions that have this level as their highest */
     const char *features; /* what a cluster gains at this level, in the manual's words */

@@ -52,6 +52,10 @@ tls:
   # be valid for the first of `names`, or else for SERVICE.NAMESPACE.svc.
   secretName: ""
 
+# A version, such as 1.6.0. A pod with that version's image runs `strata upgrade offline` before it
+# starts. That is for a stopped cluster of an older release, and has no rollback.
+offlineUpgradeTo: ""
+
 # The Jobs that upgrade the cluster and renew its certificates.
 jobs:
   renewSchedule: "17 3 * * *"

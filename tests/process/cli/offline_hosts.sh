@@ -44,7 +44,12 @@ stop 1 2 4
 use "$new" 1
 refuses 'machine m3 of main still runs an older release' upgrade offline --yes
 host_kill 3
-upgrade "$new" 1 2 4
+upgrade "$new" 1 2
+# The chart's init container upgrades a volume only if its image has the version that was asked for.
+touch "$dir/h4/entered"
+enter() { PATH=${new%/*}:$PATH CLUSTER=main DOMAIN=test on 4 "$here/../../../packages/helm/strata-kubernetes" enter "$1" 2>&1; }
+[ -z "$(enter 0.0.1)" ] || fail "the chart upgrades with an image of another version"
+[[ $(enter "$("$new" --version | grep -oP ' \K[\d.]+')") == *'this machine is upgraded'* ]] || fail "the chart does not upgrade"
 boot "$new" 1 2 4
 use "$new" 1
 soon "feature level $level" upgrade status

@@ -44,7 +44,7 @@ spec:
       {{- end }}
       initContainers:
         - name: enter
-          args: [enter]
+          args: [enter{{ with .Values.offlineUpgradeTo }}, {{ quote . }}{{ end }}]
           resources: {{ toJson .Values.resources }}
           {{- include "strata.manager" . | nindent 10 }}
             - { name: data, mountPath: /var/lib/strata }
