@@ -24,6 +24,7 @@ extra=(--set 'extraVolumes[0].name=more,extraVolumes[0].configMap.name=c'
 says '{"configMap":{"name":"c"},"name":"more"}' db "${extra[@]}" -s templates/machines.yaml
 [ "$(render db "${extra[@]}" | grep -c '"name":"more"')" = 3 ] ||
   fail "an extra volume is not mounted in just the two containers of a machine"
+says 'args: [enter, "1.6.0"]' db --set offlineUpgradeTo=1.6.0
 says 'a volume data of its own' db --set 'extraVolumes[0].name=data'
 says '["strata-kubernetes","ready","8081"]' db --set readyWith=null
 says '"ready","8081","8086"]' db --set 'readyWith={datastore,bigtable}'
