@@ -17,17 +17,11 @@
 
 bool cell_draws_thresholds;
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "8 test";
-}
-
 static int node_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct cell_node *node = arg;
     struct ch_service_args args = { .def = node->def, .argc = node->argc, .argv = node->argv };
-    ch_cell_level_learn(env, base_bytes_str(node->cell->level));
     return ch_service_main(env, &args);
 }
 
@@ -91,17 +85,24 @@ static void draw_flags(struct cell *cell, const char **flags)
                                                       sizes[i].least, sizes[i].most));
 }
 
+void cell_set_level(struct cell *cell, uint32_t level)
+{
+    BASE_ASSERT(level >= CH_LEVEL_FLOOR && level <= ch_program_level());
+    cell->level = level;
+    names_double_level(cell->names, "local", level);
+}
+
 struct cell *cell_new(uint64_t seed, size_t servers, size_t masters, const char *const *extra)
 {
     struct cell *cell = calloc(1, sizeof(*cell));
     cell->sim = ch_sim_new(seed);
-    cell->level = "2";
     size_t given = 0;
     for (; extra && extra[given] && given < 7; given++)
         cell->extra[given] = extra[given];
     if (cell_draws_thresholds)
         draw_flags(cell, cell->extra + given);
     cell->names = names_double_new();
+    cell_set_level(cell, ch_program_level());
     cell->names_node = names_double_node(cell->names, cell->sim, NAMES_ADDRESS);
     cell_store_new(cell);
     cell->server_count = servers;

@@ -31,7 +31,7 @@ struct cell {
     size_t server_count, master_count;
     const char *extra[16];
     struct base_arena flags; /* of those that were drawn */
-    const char *level;       /* the feature level that nodes learn when they start */
+    uint32_t level;          /* the feature level: the newest, unless cell_set_level was called */
 };
 
 /* Set it before cell_new. The seed then draws the sizes of memtables, caches and so on, and the
@@ -40,6 +40,9 @@ extern bool cell_draws_thresholds;
 
 /* `extra`: more flags of the tabletservers, NULL-terminated, may be NULL. */
 struct cell *cell_new(uint64_t seed, size_t servers, size_t masters, const char *const *extra);
+/* Publishes a feature level, which the nodes hear a moment later. They never go back to a lower
+ * one, so a test that begins below the newest level calls this before the simulation first runs. */
+void cell_set_level(struct cell *cell, uint32_t level);
 void cell_free(struct cell *cell);
 void cell_start(struct cell_node *node); /* when it does not run */
 struct ch_naming *cell_naming(struct cell *cell);
