@@ -51,7 +51,7 @@ static bool try_scan_reply(struct base_bytes bytes)
     if (code == BASE_INTERNAL)
         return false;
     BASE_ASSERT(code == BASE_OK && page.mapped_count <= page.count);
-    for (size_t i = 0; reply->n_rows == 0 && i < page.count; i++) {
+    for (size_t i = 0; i < page.count; i++) {
         if (!reply->run.len)
             fuzz_check_within(page.rows[i].key, ch_bytes_of(reply->packed_rows));
         fuzz_check_within(page.rows[i].value,
@@ -74,8 +74,6 @@ static void scan_reply_put(struct base_buf *out)
         rows[i] = (struct txn__page_row){ some_bytes(1), some_bytes(0), fuzz_next() };
         mapped[i] = &value;
     }
-    reply.mapped = mapped;
-    reply.n_mapped = fuzz_below(page.count + 1);
     if (fuzz_below(3) == 0) {
         struct base_buf run = { 0 };
         for (; reply.count < page.count; reply.count++) {
@@ -85,7 +83,7 @@ static void scan_reply_put(struct base_buf *out)
         }
         reply.run = ch_data_of(base_buf_keep(&arena, &run));
     }
-    txn__page_to_reply(&page, reply.run.len || fuzz_below(4), &reply);
+    txn__page_to_reply(&page, mapped, fuzz_below(page.count + 1), &reply);
     ch_proto_encode(&reply.base, out);
 }
 

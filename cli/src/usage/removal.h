@@ -47,8 +47,7 @@ struct cli_item {
 struct cli_removal {
     struct cli *cli;
     const char *project;
-    /* These zones are left out; the list has commas. The databases then stay too, because the
-     * txservers delete a database only while all zones answer. */
+    /* These zones are left out; the list has commas. The databases then stay too. */
     const char *skipped;
     struct cli_removal_zone zones[CLI_ZONES_MAX];
     size_t zone_count;

@@ -20,7 +20,6 @@ void move(const char *start, const char *end, uint32_t nth)
 
 void spread_abc(void)
 {
-    world_raise_level(world);
     rest(20 * CH_S); /* the servers share out the shards */
     move("b", "c", 1);
     move("c", "", 2);

@@ -8,7 +8,7 @@
 /* The first shard of "db" is 0 here, and the others follow. */
 uint32_t shard_number(uint32_t nth);
 void move(const char *start, const char *end, uint32_t nth) CH_WAITS;
-/* Raises the level, and gives the groups a, b and c a shard each. */
+/* Gives the groups a, b and c a shard each. */
 void spread_abc(void) CH_WAITS;
 /* "a=1 b=2 c=": the last is a delete. `reads`: "a b", or a range: "a..c". `id` 0: a new one. */
 struct base_status commit(uint64_t id, const char *reads, uint64_t read_at, const char *writes,

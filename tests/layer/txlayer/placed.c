@@ -2,17 +2,12 @@
 #include "placed.h"
 
 #include "chassis/rpc_client.h"
-#include "chassis/version.h"
 #include "memory/placement.h"
 #include "test.h"
 
 void plan_set(struct world *world, size_t zone, struct txn_plan plan)
 {
     char path[64], text[40];
-    for (size_t z = 0; z < world->zone_count; z++) {
-        snprintf(path, sizeof(path), CH_LEVEL_NAME, world->zones[z].name);
-        names_double_publish(world->zones[z].names, path, "2", true);
-    }
     snprintf(path, sizeof(path), TXN_PLAN_NAME, world->zones[zone].name);
     snprintf(text, sizeof(text), TXN_PLAN_FORMAT, plan.servers, plan.shards, plan.first_added);
     names_double_publish(world->zones[zone].names, path, text, true);

@@ -6,7 +6,6 @@
 #include "txlayer/plan.h"
 #include "world.h"
 
-/* Also raises all zones to feature level 2. */
 void plan_set(struct world *world, size_t zone, struct txn_plan plan);
 /* Waits until each shard has exactly the members that `servers` a zone should give it, no other
  * running server has its log, and the first of some zone leads. Fails the test after two

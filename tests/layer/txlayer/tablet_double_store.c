@@ -6,7 +6,7 @@
 #include "chassis/proto.h"
 
 typedef Google__Bigtable__V2__RowFilter filter_t;
-enum { INTERLEAVED_MAX = 200, BRANCHES_MAX = 3 };
+enum { BRANCHES_MAX = 3 };
 typedef Google__Bigtable__V2__Mutation mutation_t;
 
 static int row_cmp(struct store_row *a, struct store_row *b)
@@ -196,9 +196,9 @@ static int order_cells(const void *a, const void *b)
 /* What the branches keep, in the order of cells; there is room for it. */
 static size_t interleave(const filter_t *filter, struct tab_cell *cells, size_t count)
 {
-    struct tab_cell all[INTERLEAVED_MAX], kept[INTERLEAVED_MAX];
+    struct tab_cell *all = base_calloc(2 * count + 1, sizeof(*all)), *kept = all + count;
     size_t n = 0;
-    BASE_ASSERT(filter->interleave->n_filters <= BRANCHES_MAX && count <= INTERLEAVED_MAX);
+    BASE_ASSERT(filter->interleave->n_filters <= BRANCHES_MAX);
     memcpy(all, cells, count * sizeof(*cells));
     for (size_t b = 0; b < filter->interleave->n_filters; b++) {
         memcpy(kept, all, count * sizeof(*cells));
@@ -206,6 +206,7 @@ static size_t interleave(const filter_t *filter, struct tab_cell *cells, size_t 
         memcpy(cells + n, kept, more * sizeof(*cells));
         n += more;
     }
+    free(all);
     qsort(cells, n, sizeof(*cells), order_cells);
     return n;
 }

@@ -225,7 +225,6 @@ static void first_move(void *arg)
     txn__commit_op op = STRATA__TXLAYER__V1__COMMIT_OP__INIT;
     struct base_buf packed = { 0 };
     uint64_t at;
-    world_raise_level(world);
     rest(20 * CH_S);
     txn__logged_encode(
         &(struct txn__logged){ BASE_BYTES_LIT("the commit's id."), BASE_BYTES_LIT("db") }, &packed);

@@ -5,7 +5,6 @@
 
 #include "chassis/naming.h"
 #include "chassis/scaling.h"
-#include "chassis/version.h"
 #include "groups.h"
 
 static const char *const eager[] = { "--spread-commits=50", "--spread-every=4s", NULL };
@@ -46,7 +45,6 @@ static void even(void *arg)
 {
     CH_FIBER_ENTRY();
     const char *all = "abcdefghijklmnopqrstuvwxyz";
-    world_raise_level(world);
     rest(20 * CH_S);
     char first = leaders()[0];
     load(all, 60 * CH_S);
@@ -68,7 +66,6 @@ Test(balance, a_busy_database_spreads_and_a_quiet_one_merges)
 static void hot(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     rest(20 * CH_S);
     load("mmmmmmmmmmaflnz", 30 * CH_S);
     const char *text = leaders();
@@ -85,7 +82,6 @@ Test(balance, a_hot_group_gets_a_leader_of_its_own)
 static void alone(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     load("abcdefghijklmnopqrstuvwxyz", 15 * CH_S);
     cr_assert_eq(probes("txlayer share prepared"), 0);
 }
@@ -143,7 +139,6 @@ static void saturated(void *arg)
 {
     CH_FIBER_ENTRY();
     bool automatic = !world->extra[1];
-    world_raise_level(world);
     rest(20 * CH_S);
     struct ch_env *leader = server_envs[leaders()[0] - '0'];
     for (size_t i = 0; i < 3; i++) /* so that many writers make few commits */
@@ -163,14 +158,12 @@ static void saturated(void *arg)
 
 Test(balance, saturation_moves_groups_only_while_scaling_is_active)
 {
-    world_stamp = CH_STAMP_MARK "6 test";
     world_on_start = note_env;
     run(saturated, 3, (const char *const[]){ "--spread-every=250ms", NULL });
 }
 
 Test(balance, an_explicit_number_of_commits_wins_over_saturation)
 {
-    world_stamp = CH_STAMP_MARK "6 test";
     world_on_start = note_env;
     run(saturated, 3,
         (const char *const[]){ "--spread-every=250ms", "--spread-commits=5000", NULL });

@@ -1,6 +1,5 @@
 /* test_contention.c: queues of lockers, read refresh, and commits that yield (K3 to K5). */
 #include "chassis/sync.h"
-#include "chassis/version.h"
 #include "groups.h"
 #include "txlayer/generations.h"
 
@@ -55,7 +54,6 @@ static void refreshes(void *arg)
     }
     FAILS(BASE_ABORTED, refresh(from, present()));
     /* The first shard does not see this write. */
-    world_raise_level(world);
     move("m", "p", 1);
     from = present();
     FAILS(BASE_ABORTED, refresh(from, set("n=2")));
@@ -72,7 +70,6 @@ static void refreshes_generations(void *arg)
     struct ch_naming *naming = world_naming(world, 0);
     struct txn_client *plain = client;
     client = txn_client_new(env(), &(struct txn_client_options){ naming, "/local/txserver", true });
-    world_raise_level(world);
     uint64_t from = set("a=1");
     OK(txn_replace(client, "db", &(struct txn_replacement){ 0, true }, &(struct txn_commit){ 0 },
                    soon()));
@@ -112,7 +109,6 @@ static CH_WAITS struct base_status update(const struct txn_locker *locker, const
 static void yields(void *arg)
 {
     CH_FIBER_ENTRY();
-    ch_cell_level_learn(env(), BASE_BYTES_LIT("5"));
     for (int sharded = 0; sharded < 2; sharded++) {
         if (sharded)
             spread_abc();
@@ -133,7 +129,6 @@ static void yields(void *arg)
 
 Test(contention, a_commit_yields_to_the_writer_of_its_key_on_any_shard)
 {
-    world_stamp = CH_STAMP_MARK "5 test";
     run(yields, 3, fixed);
 }
 

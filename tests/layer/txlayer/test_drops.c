@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/codec.h"
-#include "chassis/version.h"
 #include "client/ended.h"
 #include "groups.h"
 #include "message.h"
@@ -41,7 +40,6 @@ static void tell(ch_fiber_fn *fn, size_t zones, size_t servers, const char *shar
                                   "--log-bytes=32KiB",
                                   "--behind-bytes=256KiB",
                                   NULL };
-    world_stamp = CH_STAMP_MARK "6 test";
     story = fn;
     run_zones(with_generations, ch_sim_seed(1), zones, servers, flags);
 }
@@ -82,7 +80,7 @@ static CH_WAITS void fill(uint64_t staged, const char *prefix, size_t count)
 static CH_WAITS uint64_t stage(size_t rows)
 {
     uint64_t staged;
-    OK(txn_stage(client, "db", soon(), &staged));
+    OK(txn_stage_for(client, "db", "", soon(), &staged));
     fill(staged, "s", rows);
     return staged;
 }
@@ -178,7 +176,6 @@ Test(drops, a_sharded_generation_goes_from_all_zones_after_its_holds)
 static void neighbours(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     OK(txn_retention_set(client, "db", 5, soon()));
     for (int i = 0; i < 2; i++) { /* generation 0 is current, and then another */
         collect();
@@ -209,7 +206,6 @@ Test(drops, the_notes_and_the_current_and_later_generations_stay)
 static void small(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     for (int i = 0; i < 4; i++) {
         fill(0, "a", LARGE / 2);
         OK(replace(0));
@@ -257,7 +253,6 @@ static CH_WAITS uint64_t ended_at(uint64_t at)
 static void prefixes(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     for (uint64_t i = 1; i <= 2; i++) {
         struct ch_gather both;
         struct txn_ended ended;
@@ -299,7 +294,6 @@ static void planted(void *arg)
 {
     CH_FIBER_ENTRY();
     struct base_buf value = { 0 };
-    world_raise_level(world);
     for (int i = 1; i < TXN_ENDED_MAX; i++) {
         base_buf_put_lenbytes(&value, base_bytes_str(base_arena_printf(&arena, "p%04da", i)));
         base_buf_put_lenbytes(&value, base_bytes_str(base_arena_printf(&arena, "p%04db", i)));
@@ -324,7 +318,6 @@ Test(drops, the_ranges_are_limited_and_never_include_the_notes)
 static void recovered(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     uint64_t staged = stage(LARGE);
     struct txn_write earlier[] = { note(BASE_BYTES_LIT("\0generation staged")) };
     stage(LARGE);
@@ -354,25 +347,11 @@ static void zones(void *arg)
     CH_FIBER_ENTRY();
     fill(0, "ab", LARGE);
     rest(20 * CH_S); /* all zones take part */
-    for (size_t zone = 0; zone < 3; zone++)
-        names_double_publish(world->zones[zone].names,
-                             base_arena_printf(&arena, CH_LEVEL_NAME, world->zones[zone].name),
-                             zone == 1 ? "5" : "6", true);
-    rest(CH_S);
-    cr_assert(!end("ab"));
-    OK(replace(0));
-    cr_assert_geq(collect(), LARGE);
-    names_double_publish(world->zones[1].names,
-                         base_arena_printf(&arena, CH_LEVEL_NAME, world->zones[1].name), "6", true);
-    rest(CH_S);
-    cr_assert(!end("ab"), "the zones are not asked for every page");
-    rest(60 * CH_S);
 
     /* The last zone drops the rows, and then copies them from one whose hold has kept them. */
     struct txn_hold *hold;
     static char filler[100000];
     uint64_t at;
-    fill(0, "ab", LARGE);
     OK(txn_hold_new(client, soon(), &hold));
     cr_assert(end("ab"));
     pass(PASSED_S);
@@ -391,7 +370,7 @@ static void zones(void *arg)
     txn_hold_free(hold);
 }
 
-Test(drops, every_zone_needs_the_level_and_drops_what_it_copies)
+Test(drops, every_zone_drops_what_it_copies)
 {
     tell(zones, 3, 3, "--shards=1");
 }

@@ -138,9 +138,8 @@ static void misfit(void *arg)
     uint64_t at;
     zone_set(0, "2");
     zone_set(1, "as the other zones");
-    world_raise_level(world);
     while (world->server_count < 3)
-        world_add(world); /* the third zone has the usual number, as one of version 1.4.0 has */
+        world_add(world); /* the third zone has the usual number */
     rest(30 * CH_S);
     OK(put("k", "v", &at));
     rest(30 * CH_S);

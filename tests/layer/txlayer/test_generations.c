@@ -1,7 +1,6 @@
 /* test_generations.c: txlayer/generations.h, on one shard, on several, and in several zones. */
 #include <stdio.h>
 
-#include "chassis/version.h"
 #include "groups.h"
 #include "txlayer/generations.h"
 
@@ -137,7 +136,6 @@ static void scanning_along(void *arg)
                                    .end = BASE_BYTES_LIT("c"),
                                    .common = BASE_BYTES_LIT("*v"),
                                    .mapping = &mapping };
-    world_raise_level(world);
     for (int i = 0; i < 3; i++) {
         const char *value = base_arena_printf(&arena, "%d", i);
         set(base_arena_printf(&arena, "*v=%d b7=. c7=%d", i, i));
@@ -170,12 +168,11 @@ static void staging(void *arg)
 {
     CH_FIBER_ENTRY();
     uint64_t given_up, staged, at;
-    world_raise_level(world);
     OK(txn_retention_set(first, "db", TXN_RETENTION_WEEK_S, soon()));
     set("a=old b=old");
-    OK(txn_stage(second, "db", soon(), &given_up));
+    OK(txn_stage_for(second, "db", "", soon(), &given_up));
     OK(stage_row(given_up, "x"));
-    OK(txn_stage(second, "db", soon(), &staged));
+    OK(txn_stage_for(second, "db", "", soon(), &staged));
     FAILS(BASE_NOT_FOUND, stage_row(given_up, "y"));
     FAILS(BASE_NOT_FOUND, replace(given_up, false));
     uint64_t read = present();
@@ -188,7 +185,7 @@ static void staging(void *arg)
     SHOWS("a..", 0, "b=new");
     INITIALS(first, true, "b.");
 
-    OK(txn_stage(second, "db", soon(), &staged));
+    OK(txn_stage_for(second, "db", "", soon(), &staged));
     OK(stage_row(staged, "z"));
     rest((TXN_STAGED_IDLE_S + 60) * CH_S);
     collect();
@@ -215,7 +212,6 @@ static void marking(void *arg)
                                  .generation = &old,
                                  .stays_deleted = true };
     uint64_t at;
-    world_raise_level(world);
     OK(replace(0, true));
     FAILS(BASE_NOT_FOUND, txn_commit(first, "db", &noting, soon(), &at));
     noting.generation = NULL;
@@ -237,33 +233,21 @@ Test(generations, only_a_write_ends_the_mark_as_deleted)
     tell(marking, 1);
 }
 
-static CH_WAITS void level_raise(size_t zone)
-{
-    struct ch_naming *naming = world_naming(world, zone);
-    char name[64];
-    snprintf(name, sizeof(name), CH_LEVEL_NAME, world->zones[zone].name);
-    OK(ch_name_set(naming, name, BASE_BYTES_LIT("4"), CH_NAME_ANY, false, soon(), NULL));
-    ch_naming_free(naming);
-    rest(CH_S);
-}
-
-static void levels(void *arg)
+static void zone_away(void *arg)
 {
     CH_FIBER_ENTRY();
     uint64_t staged;
     set("a=1");
     rest(20 * CH_S); /* all zones take part */
-    level_raise(0);
-    level_raise(2);
-    FAILS(BASE_FAILED_PRECONDITION, replace(0, true));
-    FAILS(BASE_FAILED_PRECONDITION, txn_stage(second, "db", soon(), &staged));
-    INITIALS(plain, false, "a");
-    level_raise(1);
+    ch_sim_crash(world->servers[1].node);
+    rest(20 * CH_S);
     OK(replace(0, true));
     SHOWS("a", 0, "a=");
+    OK(txn_stage_for(second, "db", "", soon(), &staged));
+    OK(replace(staged, false));
 }
 
-Test(generations, every_zone_needs_the_feature_level)
+Test(generations, a_replacement_needs_no_answer_from_a_zone_that_is_away)
 {
-    tell(levels, 3);
+    tell(zone_away, 3);
 }

@@ -1,5 +1,4 @@
 /* A commit with a guess happens once if the guess is right, and never if it is wrong (C4). */
-#include "chassis/version.h"
 #include "groups.h"
 #include "txlayer/generations.h"
 
@@ -21,8 +20,6 @@ static void with_clients(void *arg)
     struct txn_generation generation;
     guesser = txn_client_new(env(), &options);
     client = txn_client_new(env(), &options);
-    world_raise_level(world);
-    ch_cell_level_learn(env(), BASE_BYTES_LIT("4"));
     cr_assert(!txn_may_guess(guesser, "db"));
     OK(txn_generation_get(guesser, "db", 0, soon(), &generation));
     cr_assert(txn_may_guess(guesser, "db"));

@@ -97,7 +97,6 @@ static void owners_grow(void *arg)
     uint32_t first = txn__shard_of(BASE_BYTES_LIT("db"), SERVERS);
     for (size_t i = 0; i < CLIENTS; i++)
         clients[i] = world_client(world, naming, 0);
-    world_raise_level(world);
     rest(20 * CH_S);
     for (size_t row = 0; row < 3; row++) {
         for (size_t part = 1, owners = most[row].owners; part < owners; part++)

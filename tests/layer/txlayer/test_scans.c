@@ -344,7 +344,7 @@ Test(scans, a_long_walk_fills_neither_the_page_cache_nor_the_row_cache)
     run(walked, 1, fixed);
 }
 
-Test(scans, a_page_is_the_same_packed_and_as_older_versions_have_it)
+Test(scans, a_packed_page_is_read_whole_or_refused)
 {
     struct base_arena arena = { 0 };
     struct txn__page_row rows[] = { { BASE_BYTES_LIT("a"), BASE_BYTES_LIT("1"), 7 },
@@ -353,24 +353,19 @@ Test(scans, a_page_is_the_same_packed_and_as_older_versions_have_it)
     Strata__Txlayer__V1__Value *value = TXN__MESSAGE(&arena, Value, value);
     value->found = true;
     value->value = ch_data_str("v");
-    for (int packed = 0; packed < 2; packed++) {
-        Strata__Txlayer__V1__ScanReply reply = STRATA__TXLAYER__V1__SCAN_REPLY__INIT;
-        struct txn_page page;
-        reply.mapped = &value;
-        reply.n_mapped = 1;
-        txn__page_to_reply(&sent, packed, &reply);
-        cr_assert_eq(reply.n_rows, packed ? 0 : 2);
-        OK(txn__page_of_reply(&reply, true, &arena, &page));
-        cr_assert(page.count == 2 && !page.rows);
-        OK(txn__page_of_reply(&reply, false, &arena, &page));
-        cr_assert(page.count == 2 && page.mapped_count == 1 && page.rows[1].timestamp == 8);
-        cr_assert(base_bytes_eq_str(page.rows[0].value, "1") &&
-                  base_bytes_eq_str(page.rows[1].key, "b"));
-        cr_assert(page.mapped[0].found && base_bytes_eq_str(page.mapped[0].value, "v"));
-        while (reply.packed_rows.len--)
-            cr_assert_eq(base_status_drop(txn__page_of_reply(&reply, false, &arena, &page)),
-                         BASE_INTERNAL);
-    }
+    Strata__Txlayer__V1__ScanReply reply = STRATA__TXLAYER__V1__SCAN_REPLY__INIT;
+    struct txn_page page;
+    txn__page_to_reply(&sent, &value, 1, &reply);
+    OK(txn__page_of_reply(&reply, true, &arena, &page));
+    cr_assert(page.count == 2 && !page.rows);
+    OK(txn__page_of_reply(&reply, false, &arena, &page));
+    cr_assert(page.count == 2 && page.mapped_count == 1 && page.rows[1].timestamp == 8);
+    cr_assert(base_bytes_eq_str(page.rows[0].value, "1") &&
+              base_bytes_eq_str(page.rows[1].key, "b"));
+    cr_assert(page.mapped[0].found && base_bytes_eq_str(page.mapped[0].value, "v"));
+    while (reply.packed_rows.len--)
+        cr_assert_eq(base_status_drop(txn__page_of_reply(&reply, false, &arena, &page)),
+                     BASE_INTERNAL);
     base_arena_free(&arena);
 }
 
@@ -382,7 +377,7 @@ struct answer {
     const char *next; /* NULL: the page has no `more` */
     bool is_right;
 };
-enum form { AS_MESSAGES, PACKED, AS_RUN, FORMS };
+enum form { PACKED, AS_RUN, FORMS };
 
 static enum base_code take_answer(const struct answer *answer, enum form form)
 {
@@ -406,7 +401,7 @@ static enum base_code take_answer(const struct answer *answer, enum form form)
     reply.count = form == AS_RUN ? sent.count : 0;
     reply.more = answer->next != NULL;
     reply.next = ch_data_str(answer->next ? answer->next : "");
-    txn__page_to_reply(&sent, form != AS_MESSAGES, &reply);
+    txn__page_to_reply(&sent, NULL, 0, &reply);
     enum base_code code = base_status_drop(txn__page_of_scan(&request, &reply, &arena, &page));
     base_arena_free(&arena);
     return code;

@@ -489,15 +489,12 @@ static void refused(void *arg)
     CH_FIBER_ENTRY();
     set("a=1");
     rest(20 * CH_S); /* until its members have joined, a shard is refused for that */
-    FAILS(BASE_UNIMPLEMENTED,
-          txn_move(client, "db", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, shard_number(1), soon()));
-    world_raise_level(world);
     FAILS(BASE_INVALID_ARGUMENT,
           txn_move(client, "db", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, 4, soon()));
     cr_assert_eq(shares("", 0, "a=2 z=2"), 0);
 }
 
-Test(spread, a_move_needs_its_shard_and_its_feature_level)
+Test(spread, a_move_needs_its_shard)
 {
     /* A refused one leaves the database as it was. */
     run(refused, 3, fixed);

@@ -370,11 +370,11 @@ static void hold(void *arg)
     OK(put("hot", "new", &now));
     ch_sim_pause(world->zones[0].node, true); /* a stall of the masters does not end it */
     rest(10 * CH_S);
-    cr_assert_not(txn_hold_lives(hold));
+    cr_assert_not(txn_hold_confirm(hold, ch_now(env())));
     ch_sim_pause(world->zones[0].node, false);
     cr_assert(txn_hold_confirm(hold, soon()));
     let_pass(300);
-    cr_assert(txn_hold_lives(hold));
+    cr_assert(txn_hold_confirm(hold, ch_now(env())));
     cr_assert_str_eq(get_at("hot", then), "old");
     OK(txn_databases(client, soon(), &arena, &names, &count));
     cr_assert_eq(count, 1);
@@ -483,6 +483,10 @@ static CH_WAITS struct base_status put_big(size_t first, size_t count, size_t le
     uint64_t id[2] = { 9, ++next_id }, t;
     struct txn_write *writes = BASE_NEW_ARRAY(&arena, struct txn_write, count);
     uint8_t *value = base_arena_calloc(&arena, len, 1);
+    for (size_t i = 0; i + 8 <= len; i += 8) { /* The log would compress equal bytes. */
+        uint64_t random = ch_random(env());
+        memcpy(value + i, &random, 8);
+    }
     for (size_t i = 0; i < count; i++) {
         char *key = base_arena_printf(&arena, "big%02zu", first + i);
         writes[i] = (struct txn_write){ .key = key_of(key), .value = base_bytes(value, len) };

@@ -13,13 +13,6 @@
 
 #define ZONES_FILE "/zones"
 
-const char *world_stamp = CH_STAMP_MARK "4 test";
-
-const char *ch_stamp(void)
-{
-    return world_stamp;
-}
-
 static CH_WAITS void zones_write(const struct world *world, struct ch_env *env)
 {
     struct base_buf text = { 0 };
@@ -103,6 +96,7 @@ static void zone_init(struct world *world, size_t z)
     snprintf(zone->host, sizeof(zone->host), "10.0.%zu.2", z);
     snprintf(zone->address, sizeof(zone->address), "%s:7000", zone->host);
     zone->names = names_double_new();
+    names_double_level(zone->names, zone->name, ch_program_level());
     zone->node = names_double_node(zone->names, world->sim, zone->address);
     zone->tablet = tablet_double_new(ch_sim_tester_env(world->sim), zone->name);
     struct tablet_double_faults calm = { .delay_min = 50 * CH_US, .delay_max = 300 * CH_US };
@@ -157,21 +151,6 @@ struct ch_naming *world_naming(struct world *world, size_t zone)
         ch_naming_set_zones(naming, world->zones[zone].name, ZONES_FILE);
     }
     return naming;
-}
-
-void world_raise_level(struct world *world)
-{
-    struct ch_env *env = ch_sim_tester_env(world->sim);
-    for (size_t z = 0; z < world->zone_count; z++) {
-        struct ch_naming *naming = world_naming(world, z);
-        char name[64], level[12];
-        snprintf(name, sizeof(name), CH_LEVEL_NAME, world->zones[z].name);
-        snprintf(level, sizeof(level), "%u", ch_program_level());
-        BASE_ASSERT(!base_failed(ch_name_set(naming, name, base_bytes_str(level), CH_NAME_ANY,
-                                             false, ch_in(env, 10 * CH_S), NULL)));
-        ch_naming_free(naming);
-    }
-    (void)!ch_sleep_until(env, ch_in(env, CH_S)); /* the servers hear of it */
 }
 
 void world_take_horizons(struct world *world)

@@ -38,8 +38,6 @@ struct world {
     const char *extra[11]; /* flags of the servers */
 };
 
-/* The feature level and the version of all programs (chassis/version.h). */
-extern const char *world_stamp;
 /* If set, each server calls it when its process starts. */
 extern void (*world_on_start)(struct ch_env *env, const struct world_server *server);
 /* For world_on_start: a commit of two rows is a bulk commit (bulk.h). */
@@ -51,11 +49,9 @@ void world_use_followers(struct ch_env *env, const struct world_server *server);
 #define WORLD_WITNESS "last-zone-is-a-witness"
 
 /* `extra`: more flags, NULL-terminated, may be NULL. The servers run when it returns; leaders
- * come later. */
+ * come later. All zones have the newest feature level. */
 struct world *world_new(uint64_t seed, size_t zones, size_t servers, const char *const *extra);
 void world_free(struct world *world);
-/* A world begins at feature level 1. This raises it to the programs' in all zones. */
-void world_raise_level(struct world *world) CH_WAITS;
 /* From here on, the tables of all zones take horizons (tablet_double_versions.h). */
 void world_take_horizons(struct world *world);
 void world_start(struct world *world, size_t server);

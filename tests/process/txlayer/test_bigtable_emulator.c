@@ -6,6 +6,7 @@
  * the emulator is not installed. */
 #include <sys/mman.h>
 
+#include "chassis/version.h"
 #include "names_double.h"
 #include "programs.h"
 #include "server/server.h"
@@ -46,6 +47,7 @@ static int serve(struct ch_env *env, void *arg)
                      given[2],   "--tablet",   given[5] };
     struct ch_service_args args = { .def = &txn__service, .argc = 13, .argv = argv };
     struct names_double *names = names_double_new();
+    names_double_level(names, "local", ch_program_level());
     MUST(names_double_start(names, env, given[3]));
     names_double_publish(names, "/local/txserver/0", given[4], true);
     int exit_value = ch_service_main(env, &args);

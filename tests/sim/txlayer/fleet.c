@@ -323,7 +323,6 @@ static CH_WAITS void zone_start(size_t z, struct ch_gate *gate)
     CLU_PB(SubmitJobRequest) *submit = CLU_NEW(&arena, SubmitJobRequest, submit_job_request);
     zones[z].leader = ch_leader_new(env, world->zones[z].address, NULL);
     zones[z].naming = world_naming(world, z);
-    SET(z, CH_LEVEL_NAME, base_arena_printf(&arena, "%u", z ? story.other_level : story.level));
     SET(z, TXN_FIRST_SHARDS_NAME,
         z ? TXN_FIRST_SHARDS_ASK : base_arena_printf(&arena, "%u", story.shards));
     zones[z].masters[0].args.argc = 6;
@@ -379,9 +378,6 @@ void fleet_run(uint64_t seed, const struct story *given)
     story = *given;
     story.machines = story.machines ?: 6;
     story.shards = story.shards ?: TXN_FIRST_SHARDS_USUAL;
-    story.level = story.level ?: CH_CHOSEN_LEVEL;
-    story.other_level = story.other_level ?: story.level;
-    world_stamp = base_arena_printf(&arena, CH_STAMP_MARK "%u test", story.level);
     is_over = is_paused = false;
     longest_commit = 0;
     world = world_new(seed, story.zones, 0, (const char *const[]){ story.flag, NULL });

@@ -17,8 +17,6 @@ struct story {
     size_t zones;
     unsigned machines; /* that a zone can have; 0: six. One more never has room for a txserver. */
     unsigned shards;   /* 0: four */
-    unsigned level;    /* of the programs, and of the first zone; 0: six */
-    unsigned other_level; /* of the other zones; 0: the same */
     bool commits, one_host;
     bool masters;     /* There are three in each zone. */
     const char *flag; /* of the txservers, or NULL */

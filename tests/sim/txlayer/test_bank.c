@@ -125,7 +125,6 @@ static void run_bank(void *arg)
     struct nemesis nemesis;
     struct ch_gate tellers;
     bank.client = world_client(bank.world, naming, 0);
-    world_raise_level(bank.world);
     (void)!ch_sleep_until(bank.env, soon()); /* all members join */
     cr_assert(
         !base_failed(txn_move(bank.client, "bank", BASE_BYTES_EMPTY, BASE_BYTES_EMPTY, 0, soon())));

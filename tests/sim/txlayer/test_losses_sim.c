@@ -6,7 +6,6 @@
 
 #define REPLACE_AFTER "--replace-after=20s"
 enum {
-    LEVEL = CH_TASK_SILENT_LEVEL,
     REPLACE_S = 20,
     HEAL_S = 30, /* suffice for a replacement, or for a member to catch up */
     /* An election takes up to 2 s, and a split vote as long again. Then a client's try of 1 s at
@@ -55,19 +54,15 @@ static CH_WAITS void only_with_all_it_needs(void)
     mode_set(lost, CLU_MACHINE(MAINTENANCE));
     machine_switch(0, other, true);
     expect_no_step(2 * REPLACE_S);
-    SET(0, "/%s/settings/level", "6");
     mode_set(lost, CLU_MACHINE(OPEN));
-    expect_no_step(2 * REPLACE_S);
-    SET(0, "/%s/settings/level", "7");
     expect_no_step(REPLACE_S - 2);
     AWAIT(has_settled(3) && !zones[0].tasks[1].placed, HEAL_S);
     cr_assert_eq(machines_known(), 4);
 }
 
-Test(losses_sim, a_replacement_needs_time_a_spare_machine_a_majority_and_level_7)
+Test(losses_sim, a_replacement_needs_time_a_spare_machine_and_a_majority)
 {
-    fleet_run(ch_sim_seed(1),
-              &(struct story){ only_with_all_it_needs, 1, .level = LEVEL, .flag = REPLACE_AFTER });
+    fleet_run(ch_sim_seed(1), &(struct story){ only_with_all_it_needs, 1, .flag = REPLACE_AFTER });
 }
 
 static CH_WAITS void never(void)
@@ -79,8 +74,7 @@ static CH_WAITS void never(void)
 
 Test(losses_sim, replacements_can_be_turned_off)
 {
-    fleet_run(ch_sim_seed(1),
-              &(struct story){ never, 1, .level = LEVEL, .flag = "--replace-after=0s" });
+    fleet_run(ch_sim_seed(1), &(struct story){ never, 1, .flag = "--replace-after=0s" });
 }
 
 static bool keeps(const struct txn__placement *placement, unsigned shard, unsigned server)
@@ -114,9 +108,8 @@ static CH_WAITS void one_after_the_other(void)
 
 Test(losses_sim, the_next_replacement_waits_until_the_last_successor_votes)
 {
-    fleet_run(ch_sim_seed(1),
-              &(struct story){ one_after_the_other, 1, .machines = 8, .shards = 2, .level = LEVEL,
-                               .commits = true, .flag = REPLACE_AFTER });
+    fleet_run(ch_sim_seed(1), &(struct story){ one_after_the_other, 1, .machines = 8, .shards = 2,
+                                               .commits = true, .flag = REPLACE_AFTER });
 }
 
 /* ---- a mishap at each step ---- */
@@ -219,8 +212,7 @@ static void at_each_step(uint64_t first_seed, void (*tell)(void))
 {
     FOR_SEEDS (seed, first_seed, 3)
         for (step = 0; step < STEPS; step++)
-            fleet_run(seed, &(struct story){ tell, 1, .level = LEVEL, .commits = true,
-                                             .flag = REPLACE_AFTER });
+            fleet_run(seed, &(struct story){ tell, 1, .commits = true, .flag = REPLACE_AFTER });
 }
 
 Test(losses_sim, a_second_failure_at_each_step)
@@ -304,9 +296,9 @@ static CH_WAITS void life(void)
 
 static void live(uint64_t seed, size_t zone_count)
 {
-    fleet_run(seed, &(struct story){ life, zone_count, .machines = MACHINES,
-                                     .shards = 2 + seed / 2 % 5, .level = LEVEL, .commits = true,
-                                     .masters = true, .flag = REPLACE_AFTER });
+    fleet_run(seed,
+              &(struct story){ life, zone_count, .machines = MACHINES, .shards = 2 + seed / 2 % 5,
+                               .commits = true, .masters = true, .flag = REPLACE_AFTER });
 }
 
 Test(losses_sim, no_database_is_down_for_longer_than_a_failover)

@@ -1,7 +1,6 @@
 /* test_planner_sim.c: real txservers and a real clustermaster in each zone follow machines that
  * join, are drained and are forgotten. README.md, N5 and N6. */
 #include "chassis/scaling.h"
-#include "chassis/version.h"
 #include "fleet.h"
 #include "seeds.h"
 #include "strata/txlayer/v1/placement.strata.h"
@@ -170,12 +169,9 @@ static CH_WAITS void recover_without_the_choice(void)
     recover(true);
 }
 
-static CH_WAITS void wait_for_the_other_zone(void)
+static CH_WAITS void lead_in_the_other_zone(void)
 {
     load_begin(0);
-    rest(60 * CH_S);
-    cr_assert_eq(choice_get().version, 0);
-    SET(1, CH_LEVEL_NAME, "6");
     AWAIT(has_settled(6), WAIT_S);
     /* The other zone takes over the shards, so its leaders must follow the first zone's plan. */
     for (unsigned shard = 0; shard < SHARDS; shard++)
@@ -288,7 +284,7 @@ Test(planner_sim, a_recovery_keeps_a_txserver_that_the_log_lacks)
     run(700, false, (struct story){ recover_without_the_choice, 1 });
 }
 
-Test(planner_sim, other_zones_must_understand_the_plan)
+Test(planner_sim, other_zones_follow_the_plan_and_add_no_shards)
 {
-    run(300, false, (struct story){ wait_for_the_other_zone, 2, .other_level = 5 });
+    run(300, false, (struct story){ lead_in_the_other_zone, 2 });
 }

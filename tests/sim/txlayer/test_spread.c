@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "chassis/version.h"
 #include "excused.h"
 #include "nemesis.h"
 #include "seeds.h"
@@ -28,7 +27,6 @@ static void run_world(void *arg)
     struct nemesis nemesis;
     bool busy = ch_random_below(ch_sim_tester_env(run->world->sim), 3) == 0;
     ch_time length = busy ? 15 * CH_S : 60 * CH_S;
-    world_raise_level(run->world);
     work_start(&work, run->world, busy ? 12 : 5, length, busy ? 30 * CH_MS : 300 * CH_MS);
     work_move(&work, SHARDS);
     nemesis_start(&nemesis, run->world, run->kinds, length - 5 * CH_S);
@@ -66,8 +64,6 @@ static void run_seed(uint64_t seed)
     world_on_start = seed % 13 % 3 == 1 ? world_use_small_bulk
                      : seed % 13 % 3    ? NULL
                                         : world_use_followers;
-    /* At level 6, the leaders begin to compress their entries during the workload. */
-    world_stamp = seed % 13 > 3 ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "4 test";
     struct run run = { world_new(seed, zones, 3, extra), (unsigned)(mix >> 40) & NEMESIS_ALL };
     if (horizons)
         world_take_horizons(run.world);

@@ -13,7 +13,7 @@ enum { TXN_ENDED_MAX = 1000 }; /* ranges of a database */
 
 /* Ends a prefix of at least two bytes, whose first is from 02 to FE. ABORTED: the row `read`, the
  * generation or its ended prefixes have changed since `read_at`. *done false: the caller must
- * delete the rows, because a zone is below feature level 6 or silent, or too many have ended. */
+ * delete the rows, because too many have ended. */
 struct base_status txn_prefix_end(struct txn_client *client, const char *database,
                                   struct base_bytes prefix, struct txn_key read, uint64_t read_at,
                                   ch_time deadline, bool *done) CH_WAITS BASE_MUST_CHECK;

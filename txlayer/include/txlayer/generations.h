@@ -26,13 +26,11 @@ struct base_status txn_deleted_after(struct txn_client *client, const char *data
                                      bool *deleted) CH_WAITS BASE_MUST_CHECK;
 
 /* Begins a generation that no reader sees yet. It ends an earlier such one, and ends itself when
- * nothing is written to it for TXN_STAGED_IDLE_S. FAILED_PRECONDITION: as for txn_replace. */
+ * nothing is written to it for TXN_STAGED_IDLE_S. `owner` is a name by which anybody can end it. */
 enum { TXN_STAGED_IDLE_S = 3600 };
-struct base_status txn_stage(struct txn_client *client, const char *database, ch_time deadline,
-                             uint64_t *staged) CH_WAITS BASE_MUST_CHECK;
-/* The same with the name of its owner, by which anybody can end it. To end none is no failure. */
 struct base_status txn_stage_for(struct txn_client *client, const char *database, const char *owner,
                                  ch_time deadline, uint64_t *staged) CH_WAITS BASE_MUST_CHECK;
+/* Ends the staged generation of that owner. To end none is no failure. */
 struct base_status txn_unstage(struct txn_client *client, const char *database, const char *owner,
                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* No key may begin with 00. NOT_FOUND: that generation has ended. */
@@ -48,15 +46,15 @@ struct txn_replacement {
 };
 /* Commits `commit`, whose reads were of the current generation, and whose writes go to the next.
  * All notes are deleted, but for the retention. A staged generation that is not the next one ends.
- * FAILED_PRECONDITION: a zone is below feature level 4. NOT_FOUND: `staged` has ended. */
+ * NOT_FOUND: `staged` has ended. */
 struct base_status txn_replace(struct txn_client *client, const char *database,
                                const struct txn_replacement *replacement,
                                const struct txn_commit *commit,
                                ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
-/* Deletes a page of the rows of generations that have ended. From feature level 6, a larger
- * generation is left to the txservers, as in txlayer/ended.h. *from is empty at the beginning
- * of a pass, and again at its end. *staging: a staged generation exists, so more may be due. */
+/* Deletes a page of the rows of generations that have ended. A larger generation is left to the
+ * txservers, as in txlayer/ended.h. *from is empty at the beginning of a pass, and again at its
+ * end. *staging: a staged generation exists, so more may be due. */
 struct base_status txn_generations_collect(struct txn_client *client, const char *database,
                                            struct base_buf *from, ch_time deadline,
                                            bool *staging) CH_WAITS BASE_MUST_CHECK;

@@ -1,7 +1,6 @@
 /* txlayer/plan.h: what an administrator has decided about the shards of a zone. `strata shards`
- * writes it to the cell's names as five numbers, and the txservers follow. Versions up to 1.3.0
- * know only the first three. It needs feature level 2, and the first shards must have been founded.
- * From level 6 the txservers may overlay it with a choice of their own (chassis/chosen.h). */
+ * writes it to the cell's names as five numbers, and the txservers follow. The first shards must
+ * have been founded. The txservers may overlay it with a choice of their own (chassis/chosen.h). */
 #ifndef TXLAYER_PLAN_H
 #define TXLAYER_PLAN_H
 

@@ -36,7 +36,7 @@ struct txn_recovery {
 
 /* Changes nothing. It reads all rows of the shard's databases once, unless there is a leader.
  * - UNAVAILABLE: a majority of the members runs, or a txserver that runs does not answer.
- * - FAILED_PRECONDITION: the cluster has several zones, or a txserver is of version 1.1.0.
+ * - FAILED_PRECONDITION: the cluster has several zones.
  * - DATA_LOSS: a log has a sound entry that this version does not know.
  * - NOT_FOUND: there is no such shard. */
 struct base_status txn_recovery_plan(struct txn_recovery *recovery) CH_WAITS BASE_MUST_CHECK;

@@ -137,7 +137,7 @@ struct txn_page {
     struct txn_value *mapped;
     size_t mapped_count;
     /* The timestamp of the row txn_ended_key() (ended.h), if the scan has asked for it. It is 0 if
-     * there is no such row, if a `common` row is unread, and from txservers up to 1.4.0. */
+     * there is no such row, or if a `common` row is unread. */
     uint64_t ended_at;
 };
 struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
@@ -179,15 +179,14 @@ struct base_status txn_databases(struct txn_client *client, ch_time deadline,
 struct txn_hold;
 struct base_status txn_hold_new(struct txn_client *client, ch_time deadline,
                                 struct txn_hold **hold) CH_WAITS BASE_MUST_CHECK;
-/* Whether it surely lives, and has lived all the time. */
-bool txn_hold_lives(const struct txn_hold *hold);
-/* The same, but while no master answers, it waits for one until the deadline. */
+/* Whether it surely lives, and has lived all the time. While no master answers, this waits for one
+ * until the deadline. */
 bool txn_hold_confirm(struct txn_hold *hold, ch_time deadline) CH_WAITS;
 void txn_hold_free(struct txn_hold *hold) CH_WAITS;
 /* A lasting hold outlives this process, for work that another one may go on with. It ends only by
  * txn_lasting_end, so its users must list such holds, and end those whose work is over. `id` is a
- * component of a name, and is used once. It needs feature level 4. UNIMPLEMENTED: the client has
- * no naming, or its target is not a name. */
+ * component of a name, and is used once. UNIMPLEMENTED: the client has no naming, or its target is
+ * not a name. */
 struct txn_lasting {
     const char *id, *note;
 };
@@ -224,8 +223,8 @@ struct txn_guess {
     struct base_arena *arena;
     uint64_t as_of; /* 0 at first. txn_commit sets it, and a retry of the commit must keep it. */
 };
-/* Whether a commit may have a guess. It takes generations, feature level 4, and an earlier read of
- * the database by this client. */
+/* Whether a commit may have a guess. It takes generations, and an earlier read of the database by
+ * this client. */
 bool txn_may_guess(struct txn_client *client, const char *database);
 
 struct txn_commit {

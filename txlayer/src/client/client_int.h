@@ -120,10 +120,6 @@ void txn__maps_learn(struct txn_client *client, const char *database, const txn_
 size_t txn__place_of(const txn__map *map, struct base_bytes group);
 txn__target *txn__target_at(struct base_arena *arena, const txn__map *map, size_t place);
 
-/* ---- locks.c ---- */
-/* Whether the owners of a sharded database have the locker's locks, instead of its first shard. */
-bool txn__locks_at_owners(const struct txn_client *client, const struct txn_locker *locker);
-
 /* ---- window.c ---- */
 /* Waits until a bulk commit may be sent. After OK, leave with the same number of rows. */
 struct base_status txn__window_enter(struct txn_client *client, const char *database, size_t rows,

@@ -145,8 +145,7 @@ static CH_WAITS void pack(const struct cut *cut, struct txn__share *share, struc
     for (size_t i = 0; i < commit->read_range_count; i++)
         if (cut->late || goes_to(cut->ranges, i, share->place))
             op->read_ranges[op->n_read_ranges++] = txn__range_of(&commit->read_ranges[i], arena);
-    if (commit->locker &&
-        (!op->to || txn__locks_at_owners(share->of->whole.client, commit->locker)))
+    if (commit->locker && (!op->to || commit->locker->writers_only))
         op->locker = ch_data_of(base_bytes(commit->locker->id, sizeof(commit->locker->id)));
 }
 
@@ -258,7 +257,7 @@ struct base_status txn__stored_commit(struct txn_client *client, const char *dat
     if (c.bulk && c.whole.status.code == BASE_RESOURCE_EXHAUSTED && c.whole.status.retry_ms)
         c.whole.status.code = BASE_DEADLINE_EXCEEDED;
     /* Without an answer the locks end by themselves. */
-    if (spread && commit->locker && !txn__locks_at_owners(client, commit->locker))
+    if (spread && commit->locker && !commit->locker->writers_only)
         base_status_drop(
             txn_unlock(client, database, commit->locker, ch_in(client->env, TXN__TRY_MS * CH_MS)));
     *timestamp = c.timestamp;

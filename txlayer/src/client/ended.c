@@ -8,8 +8,6 @@
 
 #define ROWS_START BASE_BYTES_LIT("\2")
 
-enum { LEVEL = 6, ASK_AGAIN_S = 60 };
-
 static bool is_before_end(struct base_bytes key, struct base_bytes end)
 {
     return !end.len || base_bytes_cmp(key, end) < 0;
@@ -122,19 +120,6 @@ struct base_status txn_scan_live(struct txn_client *client, const char *database
 
 /* ---- writing ---- */
 
-/* A silent zone takes seconds to ask, so not every page of deletes asks again. */
-static CH_WAITS bool all_zones_drop(struct txn_client *client, const char *database,
-                                    ch_time deadline)
-{
-    struct txn__generations *all = txn__generations_of(client);
-    if (ch_now(all->env) < all->ask_level_at)
-        return false;
-    if (base_status_drop(txn__zones_level_needed(client, database, LEVEL, deadline)) == BASE_OK)
-        return true;
-    all->ask_level_at = ch_in(all->env, ASK_AGAIN_S * CH_S);
-    return false;
-}
-
 static void put_range(struct base_buf *out, struct txn_range range, size_t *count)
 {
     base_buf_put_lenbytes(out, range.start);
@@ -179,7 +164,7 @@ struct base_status txn__ended_add(struct txn_client *client, const char *databas
                                        .stays_deleted = true };
     struct base_status status = BASE_STATUS_OK;
     *done = false;
-    if (count <= TXN_ENDED_MAX && all_zones_drop(client, database, deadline)) {
+    if (count <= TXN_ENDED_MAX) {
         status = txn_commit(client, database, &commit, deadline, &at);
         *done = !base_failed(status);
     }

@@ -7,7 +7,6 @@
 #include "base/codec.h"
 #include "chassis/fiber.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "mapping.h"
 #include "stored.h"
 
@@ -372,8 +371,7 @@ static bool undeletes(const struct txn_commit *commit)
 
 bool txn_may_guess(struct txn_client *client, const char *database)
 {
-    return ch_cell_level(txn__generations_of(client)->env) >= 4 &&
-           guess(client, database).until != 0;
+    return guess(client, database).until != 0;
 }
 
 /* The generation's row is the last of the commit's read keys, and is guessed like the others. */

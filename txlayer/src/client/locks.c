@@ -6,7 +6,6 @@
 
 #include "base/codec.h"
 #include "chassis/context.h"
-#include "chassis/version.h"
 #include "client_int.h"
 
 typedef Strata__Txlayer__V1__LockRequest request_t;
@@ -14,18 +13,12 @@ typedef Strata__Txlayer__V1__LockRequest request_t;
 /* A caller that hears nothing for 3 s suspects the leader. */
 enum { QUEUED_MS = 2500 };
 
-/* Older txservers would take every request for one to the first shard. */
-bool txn__locks_at_owners(const struct txn_client *client, const struct txn_locker *locker)
-{
-    return locker->writers_only && ch_cell_level(client->env) >= 5;
-}
-
 /* A copy of the map by which the locker's locks are placed. NULL: the first shard has all. */
 static const txn__map *map_of(const struct txn_client *client, const char *database,
                               const struct txn_locker *locker, struct base_arena *arena)
 {
     const txn__map *map = txn__maps_find(client, database);
-    return map && txn__locks_at_owners(client, locker) ? txn__map_copy(arena, map) : NULL;
+    return map && locker->writers_only ? txn__map_copy(arena, map) : NULL;
 }
 
 /* The request for the keys at a place of the map, and for all ranges. */
@@ -93,7 +86,6 @@ struct base_status txn__stored_lock(struct txn_client *client, const char *datab
     return status;
 }
 
-/* An older txserver takes read locks instead, and answers with `from`. */
 struct base_status txn__stored_refresh(struct txn_client *client, const char *database,
                                        const struct txn_lock *reads, uint64_t from, uint64_t to,
                                        ch_time deadline)
@@ -103,8 +95,6 @@ struct base_status txn__stored_refresh(struct txn_client *client, const char *da
     request->refresh_to = to;
     struct base_status status = ask(client, database, request, deadline, &arena, &from);
     base_arena_free(&arena);
-    if (!base_failed(status) && from != to)
-        return base_status_make(BASE_ABORTED, "its snapshot is too old");
     return status;
 }
 

@@ -19,7 +19,6 @@ static CH_WAITS struct base_status send_gets(void *self, struct ch_combined_mess
     return BASE_STATUS_OK;
 }
 
-/* A single scan goes by the call that every version knows. */
 static CH_WAITS struct base_status send_scans(void *self, struct ch_combined_message *message)
 {
     const struct txn__route *route = self;

@@ -4,8 +4,6 @@
 #include "memory/entry.h"
 #include "spread/balance.h"
 
-enum { ZONE_S = 10 }; /* for a zone to tell its feature level */
-
 static Strata__Txlayer__V1__SurveyRequest *survey_request(struct base_arena *arena,
                                                           const char *database, txn__target *to)
 {
@@ -77,49 +75,6 @@ static CH_WAITS struct base_status survey_first(struct txn_client *client, const
     *survey =
         txn__tries_call(&tries, TXN__METHOD(SURVEY), survey_request(arena, database, NULL), arena);
     return txn__tries_result(&tries, "ask for the map");
-}
-
-static CH_WAITS struct base_status zone_level_needed(struct txn_client *client,
-                                                     const char *database, struct base_bytes zone,
-                                                     uint32_t level, ch_time deadline,
-                                                     struct base_arena *arena)
-{
-    Strata__Txlayer__V1__LocateRequest request = STRATA__TXLAYER__V1__LOCATE_REQUEST__INIT;
-    Strata__Txlayer__V1__LocateReply *reply;
-    const char *own, *target = base_arena_printf(arena, "/%.*s/txserver", BASE_FMT(zone));
-    ch_time until = ch_in(client->env, ZONE_S * CH_S);
-    struct ch_call_options options = { .deadline = until < deadline ? until : deadline,
-                                       .wait_for_ready = true };
-    txn__naming_of(client->leaders, &own);
-    request.database = ch_data_str(database);
-    struct base_status status = ch_client_call(
-        txn__server_at(client->leaders,
-                       base_bytes_eq_str(zone, own) ? BASE_BYTES_EMPTY : base_bytes_str(target)),
-        TXN__METHOD(LOCATE), &request, &options, arena, (void **)&reply);
-    if (base_status_drop(status) != BASE_OK)
-        return base_status_make(BASE_UNAVAILABLE,
-                                "Nothing has changed, because zone %.*s does not tell its feature "
-                                "level. Try again when it answers.",
-                                BASE_FMT(zone));
-    if (reply->level >= level)
-        return BASE_STATUS_OK;
-    return base_status_make(BASE_FAILED_PRECONDITION,
-                            "Nothing has changed, because this needs feature level %u in every "
-                            "zone. Run strata upgrade finish in zone %.*s.",
-                            level, BASE_FMT(zone));
-}
-
-struct base_status txn__zones_level_needed(struct txn_client *client, const char *database,
-                                           uint32_t level, ch_time deadline)
-{
-    struct base_arena arena = { 0 };
-    txn__survey *first;
-    struct base_status status = survey_first(client, database, deadline, &arena, &first);
-    for (size_t i = 0; !base_failed(status) && i < first->n_zones; i++)
-        status = zone_level_needed(client, database, ch_bytes_of(first->zones[i]->name), level,
-                                   deadline, &arena);
-    base_arena_free(&arena);
-    return status;
 }
 
 struct base_status txn_placement(struct txn_client *client, const char *database, ch_time deadline,

@@ -17,66 +17,36 @@ struct txn_value txn__value_of(const Strata__Txlayer__V1__Value *value)
 
 /* ---- the server ---- */
 
-static void put_rows(const struct txn__page *page, Strata__Txlayer__V1__ScanReply *reply)
-{
-    Strata__Txlayer__V1__ScannedRow *rows =
-        BASE_NEW_ARRAY(page->arena, Strata__Txlayer__V1__ScannedRow, page->count);
-    reply->rows = BASE_NEW_ARRAY(page->arena, Strata__Txlayer__V1__ScannedRow *, page->count);
-    for (size_t i = 0; i < page->count; i++) {
-        strata__txlayer__v1__scanned_row__init(&rows[i]);
-        rows[i].key = ch_data_of(page->rows[i].key);
-        rows[i].value = ch_data_of(page->rows[i].value);
-        rows[i].timestamp = page->rows[i].timestamp;
-        reply->rows[i] = &rows[i];
-    }
-    reply->n_rows = page->count;
-}
-
-static void pack_mapped(struct base_arena *arena, Strata__Txlayer__V1__ScanReply *reply)
+static struct base_bytes pack_mapped(Strata__Txlayer__V1__Value *const *mapped, size_t count,
+                                     struct base_arena *arena)
 {
     struct base_buf out = { 0 };
     size_t bytes = 0;
-    for (size_t i = 0; i < reply->n_mapped; i++)
-        bytes += MAPPED_HEAD_MAX + reply->mapped[i]->value.len;
+    for (size_t i = 0; i < count; i++)
+        bytes += MAPPED_HEAD_MAX + mapped[i]->value.len;
     base_buf_reserve(&out, bytes);
-    for (size_t i = 0; i < reply->n_mapped; i++) {
-        const Strata__Txlayer__V1__Value *value = reply->mapped[i];
+    for (size_t i = 0; i < count; i++) {
+        const Strata__Txlayer__V1__Value *value = mapped[i];
         base_buf_put_u8(&out, value->unread ? UNREAD : value->found ? FOUND : NOT_FOUND);
         base_buf_put_le64(&out, value->timestamp);
         base_buf_put_lenbytes(&out, ch_bytes_of(value->value));
     }
-    reply->packed_mapped = ch_data_of(base_buf_keep(arena, &out));
-    reply->n_mapped = 0;
+    return base_buf_keep(arena, &out);
 }
 
-void txn__page_to_reply(const struct txn__page *page, bool packed,
-                        Strata__Txlayer__V1__ScanReply *reply)
+void txn__page_to_reply(const struct txn__page *page, Strata__Txlayer__V1__Value *const *mapped,
+                        size_t mapped_count, Strata__Txlayer__V1__ScanReply *reply)
 {
     struct base_buf out = { 0 };
-    if (!packed) {
-        put_rows(page, reply);
-        return;
-    }
     if (!reply->run.len) {
         txn__page_pack(page, &out);
         reply->count = page->count;
         reply->packed_rows = ch_data_of(base_buf_keep(page->arena, &out));
     }
-    pack_mapped(page->arena, reply);
+    reply->packed_mapped = ch_data_of(pack_mapped(mapped, mapped_count, page->arena));
 }
 
 /* ---- the client ---- */
-
-static void take_rows(const Strata__Txlayer__V1__ScanReply *reply, struct txn_page *page)
-{
-    for (size_t i = 0; i < page->count; i++) {
-        const Strata__Txlayer__V1__ScannedRow *row = reply->rows[i];
-        page->rows[i] =
-            (struct txn_row){ ch_bytes_of(row->key), ch_bytes_of(row->value), row->timestamp };
-        if (i < reply->n_mapped)
-            page->mapped[page->mapped_count++] = txn__value_of(reply->mapped[i]);
-    }
-}
 
 /* Whether a key comes after the last one. Both are given without the bytes that they share. Nearly
  * always their first bytes decide, so the check of a run's order costs almost nothing. */
@@ -141,7 +111,7 @@ static bool unpack_mapped(struct base_bytes mapped, struct txn_page *page)
 struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *reply, bool count_only,
                                       struct base_arena *arena, struct txn_page *page)
 {
-    *page = (struct txn_page){ .count = reply->n_rows ? reply->n_rows : reply->count,
+    *page = (struct txn_page){ .count = reply->count,
                                .more = reply->more,
                                .next = ch_bytes_of(reply->next),
                                .read_at = reply->read_at,
@@ -153,14 +123,12 @@ struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *repl
         return BASE_STATUS_OK;
     if (reply->count > reply->packed_rows.len + reply->run.len)
         return base_status_make(BASE_INTERNAL, "the txserver's page lacks rows");
-    bool maps = reply->n_mapped || reply->packed_mapped.len;
+    bool maps = reply->packed_mapped.len > 0;
     page->rows = base_arena_alloc(arena, page->count * sizeof(*page->rows));
     page->mapped = BASE_NEW_ARRAY(arena, struct txn_value, maps ? page->count : 0);
-    if (reply->n_rows)
-        take_rows(reply, page);
-    else if (!(reply->run.len ? unpack_run(ch_bytes_of(reply->run), arena, page)
-                              : unpack_rows(ch_bytes_of(reply->packed_rows), page)) ||
-             !unpack_mapped(ch_bytes_of(reply->packed_mapped), page))
+    if (!(reply->run.len ? unpack_run(ch_bytes_of(reply->run), arena, page)
+                         : unpack_rows(ch_bytes_of(reply->packed_rows), page)) ||
+        !unpack_mapped(ch_bytes_of(reply->packed_mapped), page))
         return base_status_make(BASE_INTERNAL, "the txserver's page is malformed");
     return BASE_STATUS_OK;
 }
@@ -199,6 +167,6 @@ struct base_status txn__page_of_scan(const Strata__Txlayer__V1__ScanRequest *req
                                      struct base_arena *arena, struct txn_page *page)
 {
     BASE_TRY(txn__page_of_reply(reply, request->count_only, arena, page));
-    const char *flaw = flaw_of(request, !reply->n_rows && reply->run.len, page);
+    const char *flaw = flaw_of(request, reply->run.len > 0, page);
     return flaw ? base_status_make(BASE_INTERNAL, "the txserver's page %s", flaw) : BASE_STATUS_OK;
 }

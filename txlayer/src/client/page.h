@@ -1,5 +1,4 @@
-/* page.h: a scan's rows in a ScanReply, for both sides. Versions up to 1.2.0 have a message for
- * each row, and later ones pack the rows if the request allows it. */
+/* page.h: a scan's rows in a ScanReply, for both sides. */
 #ifndef TXLAYER_PAGE_H
 #define TXLAYER_PAGE_H
 
@@ -8,10 +7,10 @@
 #include "txlayer/txlayer.h"
 
 struct txn_value txn__value_of(const Strata__Txlayer__V1__Value *value);
-/* With `packed`, the reply's `mapped` values are packed too. A reply that has a run keeps it in
- * place of the page's rows. */
-void txn__page_to_reply(const struct txn__page *page, bool packed,
-                        Strata__Txlayer__V1__ScanReply *reply);
+/* Packs the page's rows, and the values that the first of them map to. A reply that has a run keeps
+ * it in place of the rows. */
+void txn__page_to_reply(const struct txn__page *page, Strata__Txlayer__V1__Value *const *mapped,
+                        size_t mapped_count, Strata__Txlayer__V1__ScanReply *reply);
 /* The page borrows the reply's bytes. INTERNAL: they are malformed. */
 struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *reply, bool count_only,
                                       struct base_arena *arena,

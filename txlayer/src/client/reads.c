@@ -306,7 +306,7 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->count_only = scan->count_only;
     request->no_timestamps = scan->no_timestamps;
     request->bulk = scan->bulk;
-    request->packed = request->takes_run = true;
+    request->packed = request->takes_run = true; /* Txservers of 1.5.0 look at these. */
     request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
     size_t step = ch_background_rows(scan->limit ? scan->limit : SIZE_MAX);
     if (scan->bulk && !scan->count_only && step < UINT32_MAX)
@@ -330,8 +330,12 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
         ch_reservation_add(reply->packed_rows.len + reply->run.len + reply->packed_mapped.len);
         tries.status = txn__page_of_scan(request, reply, arena, page);
     }
-    if (reply && generation)
-        *generation =
-            reply->generation ? txn__value_of(reply->generation) : (struct txn_value){ 0 };
+    if (reply && generation && !base_failed(tries.status)) {
+        if (reply->generation)
+            *generation = txn__value_of(reply->generation);
+        else
+            tries.status =
+                base_status_make(BASE_INTERNAL, "the txserver's page lacks the generation");
+    }
     return txn__tries_result(&tries, "scan");
 }

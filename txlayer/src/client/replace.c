@@ -8,7 +8,7 @@
 #define STAGED_KEY BASE_BYTES_LIT("\0generation staged")
 #define WRITTEN_KEY BASE_BYTES_LIT("\0generation written")
 
-enum { LEVEL = 4, COLLECT_ROWS = 1000, US_A_SECOND = 1000000 };
+enum { COLLECT_ROWS = 1000, US_A_SECOND = 1000000 };
 
 /* The rows about a database's generations, at one timestamp. */
 struct state {
@@ -18,7 +18,7 @@ struct state {
     struct base_arena arena;
     uint64_t read_at, current;
     uint64_t staged, written_at; /* 0: none is staged */
-    struct base_bytes owner;     /* of that one: the value of WRITTEN_KEY, which 1.2.0 ignores */
+    struct base_bytes owner;     /* of that one: the value of WRITTEN_KEY */
     struct txn_ended ended;      /* of stored keys */
     bool stages; /* It writes rows of a staged generation, which no transaction can read. */
 };
@@ -116,18 +116,11 @@ static CH_WAITS struct base_status stage(struct state *s, const char *owner)
     return write_stored(s, BASE_BYTES_EMPTY, writes, 2);
 }
 
-struct base_status txn_stage(struct txn_client *client, const char *database, ch_time deadline,
-                             uint64_t *staged)
-{
-    return txn_stage_for(client, database, "", deadline, staged);
-}
-
 struct base_status txn_stage_for(struct txn_client *client, const char *database, const char *owner,
                                  ch_time deadline, uint64_t *staged)
 {
     struct state s = { client, database, deadline };
     struct base_status status;
-    BASE_TRY(txn__zones_level_needed(client, database, LEVEL, deadline));
     do
         status = stage(&s, owner);
     while (conflicted(&s, &status));
@@ -244,8 +237,6 @@ struct base_status txn_replace(struct txn_client *client, const char *database,
 {
     struct state s = { client, database, deadline };
     struct base_status status;
-    if (!replacement->staged) /* staging has checked it, and a zone may have failed since */
-        BASE_TRY(txn__zones_level_needed(client, database, LEVEL, deadline));
     do
         status = replace(&s, replacement, commit);
     while (!commit->read_timestamp && conflicted(&s, &status));

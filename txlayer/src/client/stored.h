@@ -6,7 +6,7 @@
 #include "message.h"
 #include "txlayer/generations.h"
 
-/* ---- reads.c, commits.c, moves.c and client.c, or a test's double ---- */
+/* ---- reads.c, commits.c, locks.c and client.c, or a test's double ---- */
 struct base_status txn__stored_get(struct txn_client *client, const char *database,
                                    uint64_t timestamp, const struct txn_key *keys, size_t count,
                                    size_t bytes_max, ch_time deadline, struct base_arena *arena,
@@ -27,16 +27,11 @@ struct base_status txn__stored_lock(struct txn_client *client, const char *datab
 struct base_status txn__stored_refresh(struct txn_client *client, const char *database,
                                        const struct txn_lock *reads, uint64_t from, uint64_t to,
                                        ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* FAILED_PRECONDITION: a zone that has the database is below that feature level. */
-struct base_status txn__zones_level_needed(struct txn_client *client, const char *database,
-                                           uint32_t level,
-                                           ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 
 struct txn__generations {
     struct ch_env *env;
     bool used; /* the client's option */
     struct txn__cached_generation *cache;
-    ch_time ask_level_at; /* until then, some zone is taken to drop no ranges (ended.c) */
 };
 struct txn__generations *txn__generations_of(struct txn_client *client);
 

@@ -272,11 +272,6 @@ struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, str
     return status;
 }
 
-bool txn_hold_lives(const struct txn_hold *hold)
-{
-    return ch_lock_held(hold->lock);
-}
-
 bool txn_hold_confirm(struct txn_hold *hold, ch_time deadline)
 {
     return ch_lock_wait_held(hold->lock, deadline) == CH_OK;

@@ -48,15 +48,10 @@ static CH_WAITS struct base_status inspect(const struct txn_recovery *recovery,
                                     ? call(recovery, server, METHOD(INSPECT_SHARD), &request,
                                            with_log ? READ_LOGS_S : ASK_S, &server->told)
                                     : base_status_make(BASE_UNAVAILABLE, "it has no address yet");
-    if (status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED &&
-        status.code != BASE_UNIMPLEMENTED)
+    if (status.code != BASE_UNAVAILABLE && status.code != BASE_DEADLINE_EXCEEDED)
         return status;
     server->told = NULL;
-    if (base_status_drop(status) == BASE_UNIMPLEMENTED)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "%s runs a version that cannot recover shards; run strata upgrade "
-                                "--force first",
-                                server->target);
+    base_status_free(&status);
     if (!server->runs && !with_log)
         return BASE_STATUS_OK;
     return base_status_make(BASE_UNAVAILABLE,

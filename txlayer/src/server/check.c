@@ -1,7 +1,6 @@
 /* check.c: checks a commit's request before it is queued. A commit may have hundreds of thousands
  * of rows, so loops over them let other fibers run. */
 #include "base/codec.h"
-#include "chassis/version.h"
 #include "lead.h"
 #include "message.h"
 #include "txlayer/plan.h"
@@ -107,9 +106,7 @@ struct base_status txn__commit_check(struct txn__op *op, struct base_arena *aren
     struct base_bytes transaction = ch_bytes_of(request->transaction);
     op->bytes = transaction.len + request->keys_read.len;
     if (!txn__logged_decode(transaction, arena, &op->txn))
-        return base_status_make(BASE_INVALID_ARGUMENT,
-                                "the commit's transaction does not decode; a client older than "
-                                "this server sends none");
+        return base_status_make(BASE_INVALID_ARGUMENT, "the commit's transaction does not decode");
     if (op->txn.id.len != TXN__ID_BYTES)
         return base_status_make(BASE_INVALID_ARGUMENT, "the idempotency id has %zu bytes, not %d",
                                 op->txn.id.len, TXN__ID_BYTES);
@@ -148,10 +145,5 @@ struct base_status txn__attempt_check(const struct txn__lead *lead, const txn__a
             BASE_INVALID_ARGUMENT,
             "an attempt needs an id of %d bytes, a number, and its shards, this one among them",
             TXN__ID_BYTES);
-    if (lead->shard->agreed.index) /* the level is there, even if this process has not heard it */
-        return BASE_STATUS_OK;
-    struct base_status status = ch_level_needed(lead->env, 2, "a database over several shards");
-    if (base_failed(status))
-        status.code = BASE_UNIMPLEMENTED;
-    return status;
+    return BASE_STATUS_OK;
 }

@@ -34,10 +34,9 @@ static CH_WAITS struct base_status name_read(struct ch_naming *naming, const cha
     return ch_outcome_status(outcome, "read the number of shards");
 }
 
-/* 0: no txserver of the zone answers. One of version 1.4.0 or earlier tells no number, and then has
- * `usual`. */
+/* 0: no txserver of the zone answers. */
 static CH_WAITS uint32_t zone_ask(const struct ch_service_start *how, const char *zone,
-                                  uint32_t usual, struct base_arena *arena)
+                                  struct base_arena *arena)
 {
     const struct ch_method *methods = strata__txlayer__v1__placement__service.methods;
     Strata__Txlayer__V1__ListShardsRequest request = STRATA__TXLAYER__V1__LIST_SHARDS_REQUEST__INIT;
@@ -50,12 +49,11 @@ static CH_WAITS uint32_t zone_ask(const struct ch_service_start *how, const char
         ch_client_call(client, &methods[STRATA__TXLAYER__V1__PLACEMENT__LIST_SHARDS], &request,
                        &options, arena, (void **)&reply));
     ch_client_free(client);
-    return code != BASE_OK ? 0 : reply->first_shards ? reply->first_shards : usual;
+    return code == BASE_OK ? reply->first_shards : 0;
 }
 
 /* A server answers only once it knows the number, so any answer counts. */
-static CH_WAITS struct base_status zones_ask(const struct ch_service_start *how, uint32_t usual,
-                                             uint32_t *number)
+static CH_WAITS struct base_status zones_ask(const struct ch_service_start *how, uint32_t *number)
 {
     ch_info(how->env, "waiting for a txserver of another zone, to learn the number of shards");
     for (*number = 0;;) {
@@ -64,7 +62,7 @@ static CH_WAITS struct base_status zones_ask(const struct ch_service_start *how,
         size_t count = 0;
         base_status_drop(ch_zones_read(how->env, how->common->zones, &arena, &zones, &count));
         for (size_t i = 0; i < count && !*number; i++)
-            *number = zone_ask(how, zones[i].name, usual, &arena);
+            *number = zone_ask(how, zones[i].name, &arena);
         base_arena_free(&arena);
         if (*number)
             return BASE_STATUS_OK;
@@ -106,7 +104,7 @@ struct base_status txn__first_shards_find(struct txn__server *server,
     if (*text && !named && !asks)
         return base_status_make(BASE_DATA_LOSS, "%s holds no number of shards", name);
     if (asks && !noted)
-        BASE_TRY(zones_ask(how, usual, &number));
+        BASE_TRY(zones_ask(how, &number));
     if (named && named != number)
         return refusal(named, file, number);
     if (flag && flag != number)
@@ -124,8 +122,8 @@ struct base_status txn__first_shards_find(struct txn__server *server,
     return BASE_STATUS_OK;
 }
 
-/* A txserver of version 1.4.0 tells no number, and has the usual one unless its flag gives another.
- * Operators who use that flag have always had to keep it equal. */
+/* A zone with the usual number waits for no answer, because a zone with another number keeps it
+ * out. Operators who give the number by a flag must keep it equal themselves. */
 bool txn__first_shards_agree(const struct txn__server *server, const char *target)
 {
     char zone[TXN__ZONE_NAME_MAX];

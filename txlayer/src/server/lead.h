@@ -184,7 +184,6 @@ struct txn__lead {
     struct txn__flight_list flights; /* in the order of the log; the last may be in the making */
     size_t flight_count;
     uint64_t flights_begun;
-    bool compresses;                  /* all zones can read compressed entries (L6) */
     ch_time entry_time;               /* that the last one took */
     struct txn__ids *flying;          /* the ids of their commits, each with its flight's number */
     struct txn__lane *lanes;          /* by database */
@@ -263,9 +262,6 @@ struct base_status txn__zones_follow(
 void txn__zones_count(struct txn__lead *lead, struct base_bytes zone);
 /* The zone's name from a member's target: "/zone-b/txserver/1". */
 void txn__zone_of(const char *target, char name[TXN__ZONE_NAME_MAX]);
-
-/* ---- compression.c ---- */
-struct base_status txn__compression_start(struct txn__lead *lead) BASE_MUST_CHECK;
 
 /* ---- voters.c ---- */
 /* The leader gives votes to members that joined without one. */

@@ -104,7 +104,7 @@ void txn__log_launch(struct txn__lead *lead, struct txn__flight *flight)
         body = base_bytes(body.data + piece.len, body.len - piece.len);
         last = submit(lead, &(struct txn__entry){ .more = body.len > 0,
                                                   .steps = steps,
-                                                  .compressed = lead->compresses,
+                                                  .compressed = true,
                                                   .term = lead->term,
                                                   .limit = flight->limit,
                                                   .closed = lead->oracle.last,

@@ -5,7 +5,6 @@
 
 #include "chassis/scaling.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "chassis/zones.h"
 #include "lead.h"
 #include "strata/txlayer/v1/placement.strata.h"
@@ -156,7 +155,7 @@ struct base_status txn__plans_open(struct txn__plans *plans, const struct ch_ser
     for (unsigned i = 0; i < CH_CHOSEN_MAX; i++)
         plans->targets[i] = base_arena_printf(arena, "/%s/%s/%u", cell, plans->job, i);
     txn__zone_of(cell, plans->zones[plans->zone_count++].name);
-    plans->knows_zones = plans->is_first = !*plans->zones_file;
+    plans->is_first = !*plans->zones_file;
     plans->planned_at = ch_now(how->env);
     txn__choice_parse(&(struct txn_plan){ 0 }, "", 0, &plans->own);
     plans->set_name = base_arena_printf(arena, TXN_PLAN_NAME, cell);
@@ -237,10 +236,7 @@ unsigned txn__plans_first_shards(const struct txn__plans *plans, const char *tar
 
 bool txn__plans_can_choose(const struct txn__plans *plans)
 {
-    bool understood = plans->knows_zones;
-    for (size_t i = 1; i < plans->zone_count; i++)
-        understood &= plans->zones[i].level >= CH_CHOSEN_LEVEL;
-    return (understood || plans->own.version) && txn__offer_covers(&plans->offer, &plans->own);
+    return txn__offer_covers(&plans->offer, &plans->own);
 }
 
 bool txn__wants_shard(const Strata__Txlayer__V1__ListShardsReply *told)
@@ -307,11 +303,7 @@ static void run_question(void *arg)
     size_t zone = zone_of(plans, question->target);
     if (zone > 0 && zone < plans->zone_count) {
         servers_learn(&plans->zones[zone], reply->servers, ch_bytes_of(reply->tasks));
-        plans->zones[zone].first_shards = reply->first_shards ?: TXN_FIRST_SHARDS_USUAL;
-        if (reply->level > plans->zones[zone].level) {
-            plans->zones[zone].level = reply->level;
-            changed(plans);
-        }
+        plans->zones[zone].first_shards = reply->first_shards;
     }
     shards_learn(plans, reply->shards);
     if (!census) {
@@ -362,20 +354,16 @@ void txn__plans_ask(struct txn__plans *plans, const char *zone)
 
 static void zones_learn(struct txn__plans *plans, const struct ch_zone *zones, size_t count)
 {
-    bool could_choose = txn__plans_can_choose(plans);
     for (size_t i = plans->zone_count; i-- > 1;)
         if (!ch_zone_find(zones, count, plans->zones[i].name))
             plans->zones[i] = plans->zones[--plans->zone_count];
     for (size_t i = 0; i < count && plans->zone_count < CON_MEMBERS_MAX; i++)
         if (zone_of(plans, zones[i].name) == plans->zone_count) {
-            plans->zones[plans->zone_count].servers = plans->zones[plans->zone_count].level = 0;
+            plans->zones[plans->zone_count].servers = 0;
             plans->zones[plans->zone_count].first_shards = 0;
             txn__zone_of(zones[i].name, plans->zones[plans->zone_count++].name);
         }
-    plans->knows_zones = true;
     plans->is_first = !count || zone_of(plans, zones[0].name) == 0;
-    if (could_choose != txn__plans_can_choose(plans))
-        changed(plans);
 }
 
 void txn__plans_ask_all(struct txn__plans *plans)
@@ -383,7 +371,7 @@ void txn__plans_ask_all(struct txn__plans *plans)
     struct base_arena arena = { 0 };
     struct ch_zone *zones;
     size_t count;
-    if (!*plans->zones_file || ch_cell_level(plans->env) < 2)
+    if (!*plans->zones_file)
         return;
     enum base_code code =
         base_status_drop(ch_zones_read(plans->env, plans->zones_file, &arena, &zones, &count));

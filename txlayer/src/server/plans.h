@@ -12,7 +12,7 @@ struct Strata__Txlayer__V1__ListShardsReply;
 
 struct txn__zone_plan {
     char name[TXN__ZONE_NAME_MAX];
-    unsigned servers, level;
+    unsigned servers;
     unsigned first_shards;               /* 0: none of its txservers has answered yet */
     uint8_t tasks[TXN_PLAN_SERVERS_MAX]; /* of the placement's servers */
     struct txn__placement placement;
@@ -35,7 +35,6 @@ struct txn__plans {
     struct txn__offer offer;
     ch_time silent_since[CH_CHOSEN_MAX]; /* when this server first saw the task as CH_TASK_SILENT */
     enum txn__scaling scaling;
-    bool knows_zones;  /* `zones` has them all */
     bool is_first;     /* this zone adds the shards */
     bool shard_wanted; /* a leader has said so since the planner's last look */
     unsigned shards;   /* the greatest number that it has heard of */
@@ -68,7 +67,7 @@ const char *txn__plans_member(const struct txn__plans *plans, uint32_t shard);
 /* The txserver that should lead the shard in the zone of `target`. */
 const char *txn__plans_leader(const struct txn__plans *plans, uint32_t shard, const char *target,
                               struct base_arena *arena);
-/* Whether the clustermaster would follow a choice of tasks, and all zones would understand it. */
+/* Whether the clustermaster would follow a choice of tasks. */
 bool txn__plans_can_choose(const struct txn__plans *plans);
 /* Whether the txserver leads a shard that asks for a further one. */
 bool txn__wants_shard(const struct Strata__Txlayer__V1__ListShardsReply *told);

@@ -49,9 +49,10 @@ static CH_WAITS struct base_status read_op(struct txn__lead *lead,
 }
 
 /* A failure only leaves the rows unread. The rest of the time is for the page to reach the caller,
- * who then reads them with a get. */
-static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *request,
-                                 const struct txn__page *page, ch_time deadline, scan_reply *reply)
+ * who then reads them with a get. Returns the number of values. */
+static CH_WAITS size_t read_mapped(struct txn__lead *lead, const scan_request *request,
+                                   const struct txn__page *page, ch_time deadline,
+                                   const scan_reply *reply, Strata__Txlayer__V1__Value ***values)
 {
     struct base_arena *arena = page->arena;
     const Strata__Txlayer__V1__Mapping *asked = request->mapping;
@@ -64,7 +65,7 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
     struct txn_page run = { 0 };
     if (reply->run.len &&
         base_status_drop(txn__page_of_reply(reply, false, arena, &run)) != BASE_OK)
-        return;
+        return 0;
     size_t count = MIN(run.count ? run.count : page->count, asked->rows_max);
     Strata__Txlayer__V1__GetOp *op = op_new(request, reply, count, arena);
     op->bytes_max = asked->bytes_max ? MIN(asked->bytes_max, factor * TXN__PAGE_BYTES) : 1;
@@ -84,10 +85,10 @@ static CH_WAITS void read_mapped(struct txn__lead *lead, const scan_request *req
         op->bytes_max = MIN(op->bytes_max, small_bytes);
     }
     if (!op->n_keys || base_status_drop(read_op(lead, op, request->bulk, small_bytes, until, arena,
-                                                &reply->mapped)) != BASE_OK)
-        return;
-    reply->n_mapped = op->n_keys;
+                                                values)) != BASE_OK)
+        return 0;
     ch_sim_probe(lead->env, "txlayer mapped rows read");
+    return op->n_keys;
 }
 
 struct base_status txn__read_along(struct txn__lead *lead, const scan_request *request,
@@ -115,9 +116,11 @@ struct base_status txn__read_along(struct txn__lead *lead, const scan_request *r
         reply->count = page->count;
         return BASE_STATUS_OK;
     }
+    Strata__Txlayer__V1__Value **mapped = NULL;
+    size_t mapped_count = 0;
     /* In a spread database, other shards may own the mapped rows. */
     if (request->mapping && !txn__lane_if_spread(lead, ch_bytes_of(request->database)))
-        read_mapped(lead, request, page, deadline, reply);
-    txn__page_to_reply(page, request->packed, reply);
+        mapped_count = read_mapped(lead, request, page, deadline, reply, &mapped);
+    txn__page_to_reply(page, mapped, mapped_count, reply);
     return BASE_STATUS_OK;
 }

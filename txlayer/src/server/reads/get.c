@@ -6,7 +6,7 @@
  * that are `unread`, and the client asks for them again.
  * 1. A get that returns OK has read at least one value, so a client that asks again comes to an
  *    end.
- * 2. A get without `bytes_max` (from an older client) is answered whole, or RESOURCE_EXHAUSTED.
+ * 2. A get without `bytes_max` is answered whole, or RESOURCE_EXHAUSTED.
  * 3. A get for which the others of its message left no room is told to come again.
  * 4. A get with `small_bytes` has the answer that it would have without them, or is `too_large`. It
  *    reads hardly more than those bytes to find that out. */

@@ -422,9 +422,8 @@ static CH_WAITS bool pass_run(struct scan *scan, Strata__Txlayer__V1__ScanReply 
                                            .bytes_max = page->byte_max,
                                            .small_bytes = page->small_bytes };
     struct tab_run run;
-    if (!request->takes_run || !request->packed || !request->bulk || request->descending ||
-        request->count_only || scan->lead->closed || begins_in_large_gaps(scan) ||
-        !table_has_range(scan) ||
+    if (!request->bulk || request->descending || request->count_only || scan->lead->closed ||
+        begins_in_large_gaps(scan) || !table_has_range(scan) ||
         !txn__data_run(scan->lead->shard->tables, &range, page->prefix, page->keys_only,
                        request->no_timestamps, scan->until, page->arena, &run) ||
         run.skipped >= MAX(run.count, 1) * RUN_DEAD_MAX)

@@ -6,7 +6,6 @@
 #include "chassis/scaling.h"
 #include "chassis/sim.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "server/lanes.h"
 #include "server/server.h"
 
@@ -162,9 +161,8 @@ static CH_WAITS struct txn__advice advise_by_load(struct txn__lane *lane, const 
     struct txn__advice by_time =
         txn__balance_time(arena, map, surveys, count, servers, &lane->trend);
     bool matters = by_commits.next || by_time.next || by_time.wants_shard;
-    return matters && ch_cell_level(server->env) >= CH_SCALING_LEVEL &&
-                   ch_scaling_ask(server->holds.naming, server->cell,
-                                  ch_in(server->env, SURVEY_MS * CH_MS))
+    return matters && ch_scaling_ask(server->holds.naming, server->cell,
+                                     ch_in(server->env, SURVEY_MS * CH_MS))
                ? by_time
                : by_commits;
 }
@@ -243,8 +241,7 @@ static CH_WAITS struct base_status tend_all(struct txn__lead *lead)
 {
     struct base_status failure = BASE_STATUS_OK;
     bool wants_shard = false;
-    for (struct txn__lane *lane = lead->lanes;
-         lane && !lead->closed && ch_cell_level(lead->env) >= 2; lane = lane->hh.next) {
+    for (struct txn__lane *lane = lead->lanes; lane && !lead->closed; lane = lane->hh.next) {
         struct base_arena arena = { 0 };
         struct base_status status = tend(lane, &arena, &wants_shard);
         base_arena_free(&arena);

@@ -164,7 +164,7 @@ struct base_status txn__claims_admit(struct txn__lead *lead, struct txn__op *op,
                                           : txn__lane_if_spread(lead, op->txn.database);
     if (!lane)
         return request->to ? txn__moved(lead) : BASE_STATUS_OK;
-    if (!request->to) { /* its client may be too old to understand BUSY */
+    if (!request->to) { /* its client knows of no map */
         BASE_TRY(txn__lane_check(lane, 0));
         return lane->claim_count ? base_status_make(BASE_UNAVAILABLE, "its groups are moving")
                                  : BASE_STATUS_OK;

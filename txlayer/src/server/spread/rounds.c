@@ -12,7 +12,7 @@ typedef Strata__Txlayer__V1__RecentManyReply many_reply;
 
 enum {
     ROUND_MS = 200,
-    ALONE_MS = 3000, /* after a failed round: an owner is silent, or too old to know the call */
+    ALONE_MS = 3000, /* after a failed round, because an owner may be silent */
 };
 
 /* Copies what differs between the questions, because a scan may leave before its round is sent. */

@@ -13,14 +13,6 @@ enum {
     PAST_MS = 1000, /* a read at an older timestamp is one of the past */
 };
 
-static uint64_t behind(const struct txn__shard *shard)
-{
-    uint64_t bytes = 0;
-    for (const struct txn__batch *batch = shard->unwritten; batch; batch = TAILQ_NEXT(batch, link))
-        bytes += batch->body.len;
-    return bytes;
-}
-
 /* `copied`: NULL, or the entry up to which the zone has copied what it had missed. */
 static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes database,
                                        uint64_t at, const uint64_t *copied, ch_time deadline,
@@ -39,7 +31,6 @@ static CH_WAITS struct base_status ask(struct txn__lead *lead, struct base_bytes
     request.timestamp = at;
     request.member = ch_data_str(shard->self);
     request.written = txn__shard_written(shard);
-    request.behind = behind(shard); /* for leaders up to version 1.1.0 */
     request.taken = lead->taken;
     request.copied = copied != NULL;
     request.missed = copied ? *copied : 0;

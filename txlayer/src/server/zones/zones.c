@@ -141,7 +141,6 @@ static void run_tending(void *arg)
 struct base_status txn__zones_start(struct txn__lead *lead)
 {
     BASE_TRY(txn__voters_start(lead));
-    BASE_TRY(txn__compression_start(lead));
     return ch_gate_spawn(&lead->gate, "txn zones", run_tending, lead);
 }
 
