@@ -1,5 +1,6 @@
 /* Damaged cursors: they are refused, or are another place in the same query's results. */
 #include "entity/rows.h"
+#include "old_cursor.h"
 #include "plans.h"
 
 static const char *const queries[] = {
@@ -63,7 +64,9 @@ static struct base_bytes valid_cursor(const struct qry_query *query, struct base
         qry_put_value(&one,
                       read_json(&google__datastore__v1__value__descriptor, ONE_OF(values), arena));
     cursor.tail = base_buf_keep(arena, &one);
-    struct base_bytes bytes = qry_cursor_encode(query, &cursor, 3 + (uint32_t)fuzz_below(2), arena);
+    bool is_old = query->trailing_count == 0 && fuzz_below(2);
+    struct base_bytes bytes =
+        (is_old ? old_cursor_encode : qry_cursor_encode)(query, &cursor, arena);
     struct qry_cursor back;
     BASE_ASSERT(!refused(qry_cursor_decode(query, bytes, arena, &back)));
     return bytes;

@@ -134,6 +134,6 @@ int main(int argc, char **argv)
     CH_FIBER_ENTRY();
     count = argc;
     words = argv;
-    bed_run(body);
+    bed_run(ch_program_level(), body);
     return code;
 }

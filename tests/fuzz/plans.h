@@ -4,6 +4,7 @@
 #define TESTS_FUZZ_PLANS_H
 
 #include "fuzz.h"
+#include "old_cursor.h"
 #include "query/position.h"
 
 static inline bool refused(struct base_status status)
@@ -19,7 +20,8 @@ static inline void use_cursor(const struct qry_query *query, struct base_bytes b
     struct qry_cursor cursor, back;
     if (refused(qry_cursor_decode(query, bytes, arena, &cursor)))
         return;
-    struct base_bytes again = qry_cursor_encode(query, &cursor, bytes.data[1] == 2 ? 3 : 4, arena);
+    struct base_bytes again =
+        (bytes.data[1] == 2 ? old_cursor_encode : qry_cursor_encode)(query, &cursor, arena);
     BASE_ASSERT(!refused(qry_cursor_decode(query, again, arena, &back)));
     BASE_ASSERT(qry_cursor_compare(&cursor, &back) == 0 && base_bytes_eq(cursor.tail, back.tail));
     for (size_t i = 0; i < query->conjunction_count; i++) {

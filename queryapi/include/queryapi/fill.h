@@ -4,7 +4,7 @@
  * 1. A fill has one owner, its run. Each commit checks that. So finishing, abandoning, cancelling,
  *    resuming, replacing or deleting fences all earlier runs.
  * 2. No entity of a client is overwritten, except by a replacement. QRY_DO_FILL relies on the
- *    queryservers for that, and those of 1.2.0 refuse no writes.
+ *    queryservers for that.
  * 3. The definitions come in the last commit. Queryservers cache them by their version, so they
  *    must appear together. And an index must not be built from only some of the entities.
  *    A repair needs those of the indexes, which then also come in one commit after all pages.
@@ -27,7 +27,7 @@ struct qry_fill {
     const char *database; /* the txlayer's name */
     /* QRY_DO_FILL and QRY_DO_RESUME write in place, under a mark. What is written is the
      * checkpoint. QRY_DO_CREATE and QRY_DO_REPLACE stage a generation, which appears whole or not
-     * at all. They need feature level 4. */
+     * at all. */
     enum qry_action action;
     struct qry_work work; /* for the mark */
     bool moves;           /* the entities come from a database of another name */
@@ -42,18 +42,6 @@ struct qry_fill {
     size_t last_count;
     struct txn_key *probes; /* invariant 5 */
     size_t probe_count;
-
-    /* ---- The caller may set these too. ---- */
-    /* Changes a row before it is written, and before `moves` does. `database` is the destination,
-     * as "projects/P/databases/D". The new value may be in `arena`. A resumed run must make the
-     * same change. */
-    struct base_status (*change)(void *self, const char *database, struct base_bytes key,
-                                 struct base_bytes *value, struct base_arena *arena);
-    /* Chooses a few rows for the last commit, beside the definitions. */
-    bool (*comes_last)(struct base_bytes key);
-    void *self;
-
-    /* ---- private too ---- */
     bool is_clone;        /* The source is in this cluster, so its rows prove their level. */
     bool met_foreign_key; /* A page had a key in the long form (entity/rows.h). */
     bool met_own_name;    /* Such a key named the destination. */

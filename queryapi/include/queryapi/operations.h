@@ -33,8 +33,8 @@ const char *qry_without_passwords(struct base_arena *arena, const char *text);
 /* Whether its state is RUNNING or CANCELLING. */
 bool qry_record_runs(const qry_record *record);
 /* Asks an operation to end, also if its process is stopped or gone. After this, a restore or clone
- * commits nothing more to a database, and from feature level 6 on neither does an import or a bulk
- * delete of the API. Other work ends within seconds. */
+ * commits nothing more to a database, and neither does an import or a bulk delete of the API. Other
+ * work ends within seconds. */
 struct base_status qry_operations_cancel(struct qry_cluster cluster, const qry_record *record,
                                          ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 

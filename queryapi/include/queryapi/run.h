@@ -50,7 +50,7 @@ struct qry_run {
 
     /* ---- private ---- */
     qry_record record;
-    bool may_be_recorded;
+    bool has_record; /* The heartbeat stores it, so the run can be cancelled. */
     struct ch_gate heartbeat;
     struct ch_done failed, ended, recorded;
     struct txn_hold *hold;

@@ -15,14 +15,13 @@ enum { BACKFILLS = 3, WAIT_MS_MIN = 5, WAIT_MS_MAX = 500 };
 static const struct backfill {
     enum qry_extra extra;
     uint64_t id;
-    uint32_t level;
-    const char *values, *query; /* for people */
+    const char *values; /* for people */
 } backfills[BACKFILLS] = {
-    { QRY_USERS, QRY_USERS_INDEX, QRY_USERS_LEVEL, "users", "a filter on a user" },
-    { QRY_INNER_KEYS, QRY_INNER_KEYS_INDEX, QRY_INNER_KEYS_LEVEL, "keys in entity values",
-      "a query on the key of an entity value" },
-    { QRY_FOREIGN_KEYS, QRY_FOREIGN_KEYS_INDEX, QRY_FOREIGN_KEYS_LEVEL, "keys of other databases",
-      "a filter on a key of another database" },
+    { .extra = QRY_USERS, .id = QRY_USERS_INDEX, .values = "users" },
+    { .extra = QRY_INNER_KEYS, .id = QRY_INNER_KEYS_INDEX, .values = "keys in entity values" },
+    { .extra = QRY_FOREIGN_KEYS,
+      .id = QRY_FOREIGN_KEYS_INDEX,
+      .values = "keys of other databases" },
 };
 
 static const struct backfill *backfill_of(uint64_t id)
@@ -43,25 +42,15 @@ static const struct qry_index *state_of(const struct qry_definitions *definition
 
 unsigned qry_extras_of_level(const struct qry_server *server)
 {
-    unsigned extras = 0;
-    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++)
-        if (ch_cell_level(server->env) >= b->level)
-            extras |= b->extra;
-    return extras;
+    bool has_long_form = ch_cell_level(server->env) >= QRY_FOREIGN_KEYS_LEVEL;
+    return QRY_USERS | QRY_INNER_KEYS | (has_long_form ? QRY_FOREIGN_KEYS : 0);
 }
 
-/* A backfill that has begun proves its level, and so the lower ones. The level alone does not
- * change the form of foreign keys, because readers must know that form from what is stored. */
-unsigned qry_extras_indexed(const struct qry_server *server,
-                            const struct qry_definitions *definitions)
+/* The level alone does not change the form of foreign keys, because readers must know that form
+ * from what is stored. */
+unsigned qry_extras_indexed(const struct qry_definitions *definitions)
 {
-    unsigned extras = qry_extras_of_level(server) & ~QRY_FOREIGN_KEYS, so_far = 0;
-    for (const struct backfill *b = backfills; b < backfills + BACKFILLS; b++) {
-        so_far |= b->extra;
-        if (state_of(definitions, b))
-            extras |= so_far;
-    }
-    return extras;
+    return QRY_USERS | QRY_INNER_KEYS | (definitions->foreign_keys ? QRY_FOREIGN_KEYS : 0);
 }
 
 /* ---- beginning ---- */
@@ -244,8 +233,9 @@ static CH_WAITS struct base_status catch_up(struct qry_request *request, struct 
     enum qry_snapshot_rows rows = QRY_SNAPSHOT_UNKNOWN;
     uint64_t ready_at;
     const struct qry_index *state = state_of(definitions, b);
-    if (!state)
-        BASE_TRY(ch_level_needed(request->server->env, b->level, b->query));
+    if (!state && b->extra == QRY_FOREIGN_KEYS)
+        BASE_TRY(ch_level_needed(request->server->env, QRY_FOREIGN_KEYS_LEVEL,
+                                 "a filter on a key of another database"));
     struct qry_definitions as_if_ready = *definitions; /* which demand the rows that it needs */
     as_if_ready.complete |= b->extra;
     if (!writes && (!state || read->in_transaction || read->at_given_time))
@@ -365,15 +355,14 @@ const struct qry_index *qry_backfill_find(const struct qry_definitions *definiti
     return state && state->since == of->since ? state : NULL;
 }
 
-struct base_status qry_entries_to_build(const struct qry_server *server,
-                                        const struct qry_definitions *definitions,
+struct base_status qry_entries_to_build(const struct qry_definitions *definitions,
                                         const uint64_t *ids, size_t id_count,
                                         const qry_entity *entity, struct base_arena *arena,
                                         struct qry_entries *out)
 {
     const struct backfill *b = backfill_of(ids[0]);
     const struct qry_index *indexes = definitions->indexes;
-    unsigned extras = qry_extras_indexed(server, definitions);
+    unsigned extras = qry_extras_indexed(definitions);
     if (b)
         BASE_TRY(qry_entries_of_extra(entity, b->extra, extras, indexes, definitions->count, arena,
                                       out));

@@ -1,19 +1,18 @@
-/* backfill.h: gives older entities the index rows of extras (index/extras.h). App Engine users are
- * indexed from feature level 4 on, and inner keys from level 6. Earlier releases neither write nor
- * delete their rows. From level 8 on, a backfill replaces the rows of foreign keys
- * (foreign_keys.h).
+/* backfill.h: gives older entities the index rows of extras (index/extras.h). An entity that was
+ * written below feature level 4 lacks the rows of App Engine users, and below level 6 those of
+ * inner keys. From level 8 on, a backfill replaces the rows of foreign keys (foreign_keys.h).
  *
  * A backfill is built like an index over all kinds, once a database. A query that needs it starts
- * it, and so does a count of statistics that meets such a value. A database that gets its first
- * entity at level 6 or later needs none of its level: that commit also stores them as ready.
+ * it, and so does a count of statistics that meets such a value. A new database needs none that the
+ * level allows, because the commit of its first entity also stores them as ready.
  *
- * 1. A server that has not heard of the level yet sees the backfill in the definitions. So every
- *    commit after its start writes the rows, and when it is ready they are complete.
+ * 1. Every commit after a backfill's start writes the rows, so when it is ready they are complete.
+ *    A server that has not heard of level 8 yet sees that backfill in the definitions.
  * 2. No query that filters by a user or names an inner key answers from incomplete rows. But until
  *    then a sort order leaves out the users that lack them.
- * 3. A backup may be restored where 1.3.0 serves, which leaves the rows of inner keys incomplete
- *    and stale. So their backfill keeps its state in the version row, whose value 1.3.0 resets in
- *    every fill. And it ends by deleting the stale rows.
+ * 3. A backup may have been restored where 1.3.0 served, which left the rows of inner keys
+ *    incomplete and stale. So their backfill keeps its state in the version row, whose value 1.3.0
+ *    reset in every fill. And it ends by deleting the stale rows.
  * 4. A backfill pauses while a composite index is built.
  * 5. Only a commit that has the absence of all entities and index rows in its read set stores the
  *    backfills as ready without running them. A fill replaces the states with those of its
@@ -27,8 +26,7 @@
 /* The extras that the feature level allows. */
 unsigned qry_extras_of_level(const struct qry_server *server);
 /* The extras whose rows entities get. */
-unsigned qry_extras_indexed(const struct qry_server *server,
-                            const struct qry_definitions *definitions);
+unsigned qry_extras_indexed(const struct qry_definitions *definitions);
 /* Starts those backfills of `extras` that the level allows and that have never begun. */
 struct base_status qry_backfills_offer(struct qry_request *request,
                                        const struct qry_definitions *definitions,
@@ -66,8 +64,7 @@ const struct qry_index *qry_backfill_find(const struct qry_definitions *definiti
                                           const struct qry_index *of);
 /* The rows that a build writes for an entity, or deletes if they are outdated. `ids`: composite
  * indexes, or one backfill. */
-struct base_status qry_entries_to_build(const struct qry_server *server,
-                                        const struct qry_definitions *definitions,
+struct base_status qry_entries_to_build(const struct qry_definitions *definitions,
                                         const uint64_t *ids, size_t id_count,
                                         const qry_entity *entity, struct base_arena *arena,
                                         struct qry_entries *out) BASE_MUST_CHECK;

@@ -14,7 +14,6 @@
 
 #include "chassis/fault.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "index/entries.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
@@ -124,8 +123,8 @@ static struct base_status add_entries(struct walk *walk, struct batch *batch, si
     if (!base_failed(status)) {
         batch->key = entity->key;
         const struct qry_sharing *built = &walk->b->progress.indexes;
-        status = qry_entries_to_build(batch->request.server, walk->b->definitions, built->ids,
-                                      built->count, entity, arena, &entries);
+        status = qry_entries_to_build(walk->b->definitions, built->ids, built->count, entity, arena,
+                                      &entries);
     }
     if (status.code == BASE_INVALID_ARGUMENT &&
         walk->b->progress.indexes.ids[0] == QRY_FOREIGN_KEYS_INDEX) {
@@ -415,8 +414,7 @@ struct base_status qry_build_remove(struct build *b, const struct qry_index *ind
                              .limit = qry_page_rows(b->request.server, QRY_KIND_PAGE_ROWS) };
     scan.end = qry_prefix_end(&run.arena, scan.start);
     renew_deadline(b);
-    struct base_status status =
-        ch_cell_level(run.cluster.env) >= 6 ? end_if_large(b, scan, &run.arena) : BASE_STATUS_OK;
+    struct base_status status = end_if_large(b, scan, &run.arena);
     if (!base_failed(status))
         status = qry_run_rows(&run, b->database, 0, scan,
                               (struct qry_stage){ remove_page, &removal }, PAGES_IN_FLIGHT);

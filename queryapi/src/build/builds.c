@@ -175,17 +175,6 @@ static CH_WAITS struct base_status clear_away(struct build *b, struct qry_index 
     return BASE_STATUS_OK;
 }
 
-/* Stores what the catalog has found, for the servers of older releases, which do not look. */
-static CH_WAITS struct base_status store_ended_id(struct build *b)
-{
-    size_t i = 0;
-    while (i < b->definitions->count && b->definitions->indexes[i].id != b->definitions->ended_id)
-        i++;
-    BASE_ASSERT(i < b->definitions->count);
-    struct qry_index index = b->definitions->indexes[i];
-    return change_state(b, &index, QRY_INDEX_FAILED, QRY_ENDED_ID_FAILURE);
-}
-
 static CH_WAITS struct base_status do_all(struct build *b)
 {
     struct txn_value note;
@@ -195,10 +184,6 @@ static CH_WAITS struct base_status do_all(struct build *b)
         BASE_TRY(qry_build_reload(b));
         if (b->definitions->filling)
             return BASE_STATUS_OK;
-        if (b->definitions->ended_id) {
-            BASE_TRY(store_ended_id(b));
-            continue;
-        }
         const struct qry_index *next = choose(b);
         b->progress.removing = next && next->state != QRY_INDEX_BUILDING;
         if (!next) {

@@ -1,12 +1,11 @@
 /* checkpoint.c: which indexes share a walk, and how far it has come.
  *
- * From feature level 4 on, the database's row in "builds" holds a checkpoint: the id of an index,
- * its `since` and the entities done (8 bytes each), and the row to go on from. From level 6 on,
- * each further index of the walk precedes that row as the byte 0, its id and its `since`. */
+ * The database's row in "builds" holds a checkpoint: the id of an index, its `since` and the
+ * entities done (8 bytes each), and the row to go on from. Each further index of the walk precedes
+ * that row as the byte 0, its id and its `since`. */
 #include "backfill.h"
 #include "base/codec.h"
 #include "build.h"
-#include "chassis/version.h"
 
 enum {
     CHECKPOINT_S = 10,
@@ -35,14 +34,14 @@ static void share(struct qry_sharing *sharing, uint64_t id, uint64_t since)
     sharing->since[sharing->count++] = since;
 }
 
-static void encode(const struct qry_progress *progress, bool shared, struct base_buf *out)
+static void encode(const struct qry_progress *progress, struct base_buf *out)
 {
     const struct qry_sharing *indexes = &progress->indexes;
     base_buf_clear(out);
     base_buf_put_be64(out, indexes->ids[0]);
     base_buf_put_be64(out, indexes->since[0]);
     base_buf_put_be64(out, progress->entities);
-    for (size_t i = 1; shared && i < indexes->count; i++) {
+    for (size_t i = 1; i < indexes->count; i++) {
         base_buf_put_u8(out, 0);
         base_buf_put_be64(out, indexes->ids[i]);
         base_buf_put_be64(out, indexes->since[i]);
@@ -55,9 +54,9 @@ void qry_builds_checkpoint(struct build *b)
 {
     struct ch_env *env = b->request.server->env;
     struct base_buf value = { 0 };
-    if (ch_cell_level(env) < 4 || ch_now(env) < b->progress.stored_at + CHECKPOINT_S * CH_S)
+    if (ch_now(env) < b->progress.stored_at + CHECKPOINT_S * CH_S)
         return;
-    encode(&b->progress, ch_cell_level(env) >= 6, &value);
+    encode(&b->progress, &value);
     base_status_drop(qry_builds_write(&b->request, base_buf_bytes(&value)));
     b->progress.stored_at = ch_now(env);
     base_buf_free(&value);
@@ -141,7 +140,7 @@ struct base_status qry_builds_resume(struct build *b, const struct qry_index *in
         uint64_t last = progress->indexes.ids[0];
         bool follows = qry_is_backfill(index->id) && index->id < last; /* so that one has ended */
         if (qry_is_backfill(last) && !follows)
-            encode(progress, false, &b->paused);
+            encode(progress, &b->paused);
         struct checkpoint paused = decode(base_buf_bytes(&b->paused), index);
         move_to(progress, &paused);
         progress->alone = false;

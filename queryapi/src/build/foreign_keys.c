@@ -90,13 +90,12 @@ struct base_status qry_foreign_form_look_up(struct qry_request *request, uint64_
     return BASE_STATUS_OK;
 }
 
-/* A query that needs any extra proves the level of users, which this server may not know yet. */
 struct base_status qry_extras_of_rows(struct qry_request *request, struct qry_read *read,
-                                      unsigned needed, const qry_entity *entity, unsigned *extras)
+                                      const qry_entity *entity, unsigned *extras)
 {
     struct base_arena arena = { 0 };
     enum qry_foreign_form form;
-    *extras = needed ? QRY_USERS : qry_extras_of_level(request->server) & QRY_USERS;
+    *extras = QRY_USERS;
     if (!(qry_extras_of(entity) & QRY_FOREIGN_KEYS))
         return BASE_STATUS_OK;
     struct base_status status = form_of_read(request, read, &form);

@@ -31,10 +31,9 @@ struct base_status qry_foreign_keys_stay_short(struct qry_request *request, stru
 struct base_status qry_foreign_form_look_up(struct qry_request *request, uint64_t timestamp,
                                             const qry_entity *entity, struct base_arena *arena,
                                             enum qry_foreign_form *form) CH_WAITS BASE_MUST_CHECK;
-/* The extras with which the rows of an entity were made, in the snapshot that it was read from.
- * `needed` are those of the query. */
+/* The extras with which the rows of an entity were made, in the snapshot that it was read from. */
 struct base_status qry_extras_of_rows(struct qry_request *request, struct qry_read *read,
-                                      unsigned needed, const qry_entity *entity,
+                                      const qry_entity *entity,
                                       unsigned *extras) CH_WAITS BASE_MUST_CHECK;
 
 #endif

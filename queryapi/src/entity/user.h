@@ -1,6 +1,6 @@
 /* user.h: App Engine's users. A user is an entity value of meaning 20 that has the strings "email"
- * and "auth_domain". Unlike other entity values it is indexed as one value, from feature level 4 on
- * (build/backfill.h). Pure. */
+ * and "auth_domain". Unlike other entity values it is indexed as one value (build/backfill.h).
+ * Pure. */
 #ifndef QUERYAPI_USER_H
 #define QUERYAPI_USER_H
 

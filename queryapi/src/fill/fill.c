@@ -217,18 +217,10 @@ static void last_add(struct qry_fill *fill, const struct txn_row *row)
                             .value = base_bytes_dup(arena, row->value) };
 }
 
-static CH_WAITS bool has_level(struct qry_cluster cluster, uint32_t level, struct base_arena *arena)
+static CH_WAITS bool allows_long_form(struct qry_cluster cluster, struct base_arena *arena)
 {
-    return ch_cell_level(cluster.env) >= level || qry_cluster_has_level(cluster, level, arena);
-}
-
-/* The inner keys stay complete only where every server maintains them (build/backfill.h). */
-static CH_WAITS struct base_bytes version_for(struct qry_cluster cluster, struct base_bytes source,
-                                              struct base_arena *arena)
-{
-    bool complete = base_bytes_eq(source, QRY_VERSION_KEYS_READY) &&
-                    has_level(cluster, QRY_INNER_KEYS_LEVEL, arena);
-    return complete ? source : QRY_VERSION_PLAIN;
+    return ch_cell_level(cluster.env) >= QRY_FOREIGN_KEYS_LEVEL ||
+           qry_cluster_has_level(cluster, QRY_FOREIGN_KEYS_LEVEL, arena);
 }
 
 static void probe_add(struct qry_fill *fill, struct base_bytes key)
@@ -286,7 +278,6 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
     const struct txn_row *rows = page->items;
     struct txn_write *writes = BASE_NEW_ARRAY(&page->arena, struct txn_write, page->count);
     size_t count = 0;
-    const char *resource = fill->change ? qry_database_resource(&page->arena, fill->database) : "";
     qry__fill_note_keys(fill, page);
     for (size_t i = 0; i < page->count; i++) {
         struct txn_row row = rows[i];
@@ -295,23 +286,20 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
                 last_add(fill, &row);
             continue;
         }
-        if (base_bytes_eq(row.key, QRY_VERSION_ROW))
-            row.value = version_for(fill->run->cluster, row.value, &page->arena);
-        if (base_bytes_eq(row.key, QRY_USERS_ROW) &&
-            !has_level(fill->run->cluster, QRY_USERS_LEVEL, &page->arena))
-            continue; /* a server of 1.1.0 neither loads this row nor indexes users */
+        /* An unfinished backfill of inner keys begins anew in the destination. */
+        if (base_bytes_eq(row.key, QRY_VERSION_ROW) &&
+            !base_bytes_eq(row.value, QRY_VERSION_KEYS_READY))
+            row.value = QRY_VERSION_PLAIN;
         if (base_bytes_eq(row.key, QRY_FOREIGN_KEYS_ROW) && !fill->is_clone &&
-            !has_level(fill->run->cluster, QRY_FOREIGN_KEYS_LEVEL, &page->arena))
+            !allows_long_form(fill->run->cluster, &page->arena))
             continue; /* a server of 1.5.0 knows only the short form of foreign keys */
-        if (fill->change)
-            BASE_TRY(fill->change(fill->self, resource, row.key, &row.value, &page->arena));
         if (fill->moves && row.key.data[0] == QRY_ROWS_ENTITY)
             BASE_TRY(entity_move(fill, &row.value, &page->arena));
-        if (row.key.data[0] == QRY_ROWS_META || (fill->comes_last && fill->comes_last(row.key)))
+        if (row.key.data[0] == QRY_ROWS_META)
             last_add(fill, &row);
         else
             writes[count++] = (struct txn_write){ .key.key = row.key, .value = row.value };
-        if (fill->change || fill->moves || i % ROWS_A_LOOK == 0)
+        if (fill->moves || i % ROWS_A_LOOK == 0)
             ch_yield_if_long();
     }
     if (!count)
@@ -373,9 +361,8 @@ static CH_WAITS struct base_status unmark(struct step *s, bool has_definitions)
     return qry_database_write(d, s->state.commit, writes, count);
 }
 
-/* Writes the step's index definitions, for the repair and for the servers of 1.2.0, whose clients
- * may write during it. The repair also needs the form of foreign keys. The settings wait, or
- * delete protection could forbid the ways out. */
+/* Writes the step's index definitions, for the repair, which also needs the form of foreign keys.
+ * The settings wait, or delete protection could forbid the ways out. */
 static CH_WAITS struct base_status indexes_define(struct step *s)
 {
     struct txn_write *writes = BASE_NEW_ARRAY(s->database.arena, struct txn_write, s->count + 1);
@@ -484,8 +471,7 @@ struct base_status qry_fill_finish(struct qry_fill *fill)
         BASE_TRY(indexes_repair(fill));
         BASE_TRY(list_and_finish(fill, true));
     }
-    /* A server that has looked since the listing has dropped it, if the fill was staged or the
-     * server is of 1.3.0. */
+    /* A server that has looked since the listing has dropped it, if the fill was staged. */
     struct base_status listed = step_run((struct step){ fill }, work_list);
     if (fill->action == QRY_DO_ABANDON) /* its last commit has brought no work */
         base_status_free(&listed);

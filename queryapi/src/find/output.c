@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "entity/rows.h"
 
 enum {
@@ -24,8 +23,7 @@ struct making {
 ProtobufCBinaryData qry_cursor_issue(struct qry_request *request, const struct qry_query *query,
                                      const struct qry_cursor *place)
 {
-    uint32_t level = ch_cell_level(request->server->env);
-    return ch_data_of(qry_cursor_encode(query, place, level, request->arena));
+    return ch_data_of(qry_cursor_encode(query, place, request->arena));
 }
 
 static void add(struct making *m, qry_result *result, const struct qry_cursor *place, size_t bytes)

@@ -30,7 +30,7 @@ static CH_WAITS struct base_status match(struct qry_request *request, struct qry
     unsigned extras;
     struct base_status status = qry_stored_entity(stored, &arena, &entity);
     if (!base_failed(status))
-        status = qry_extras_of_rows(request, read, query->extras, entity, &extras);
+        status = qry_extras_of_rows(request, read, entity, &extras);
     if (!base_failed(status))
         ranked->first = qry_match_is_first(query, entity, extras, ranked->rank, &arena)
                             ? QRY_FIRST

@@ -503,7 +503,7 @@ static CH_WAITS struct base_status open_tails(struct qry_results *r)
     }
     ch_yield_if_long();
     BASE_TRY(qry_stored_entity(&ahead->stored[ahead->used], own.arena, &entity));
-    BASE_TRY(qry_extras_of_rows(&own, r->read, r->query->extras, entity, &extras));
+    BASE_TRY(qry_extras_of_rows(&own, r->read, entity, &extras));
     return qry_tails_open(&ahead->tails, r->query, entity, extras, ahead->ranks[ahead->used++],
                           &r->start, &r->end, own.arena);
 }

@@ -31,7 +31,7 @@ static CH_WAITS struct base_status add_rows(struct sorting *s, const struct qry_
     unsigned extras;
     base_arena_reset(&s->decoded);
     BASE_TRY(qry_stored_entity(stored, &s->decoded, &entity));
-    BASE_TRY(qry_extras_of_rows(c->request, c->read, c->plan->query->extras, entity, &extras));
+    BASE_TRY(qry_extras_of_rows(c->request, c->read, entity, &extras));
     struct base_status status =
         qry_entries_if(entity, extras, c->plan->scans[0].index, &equalities, &s->decoded, &entries);
     if (base_failed(status)) { /* the index could not be built either */

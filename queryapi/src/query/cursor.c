@@ -89,24 +89,20 @@ static uint8_t *put_bytes(uint8_t *at, struct base_bytes bytes)
 }
 
 struct base_bytes qry_cursor_encode(const struct qry_query *q, const struct qry_cursor *cursor,
-                                    uint32_t level, struct base_arena *arena)
+                                    struct base_arena *arena)
 {
     struct base_bytes rank = cursor->side == QRY_AT_BEGIN ? BASE_BYTES_EMPTY : cursor->rank;
-    /* A server that reads only format 2 cannot run a query with trailing orders in any case. */
-    bool by_shape = level < 4 && q->trailing_count == 0;
     size_t most = HEAD + 1 + (q->order_count + 1) + 4 + rank.len + TAIL_HEAD + cursor->tail.len;
     uint8_t *out = base_arena_alloc(arena, most), *at = out + HEAD;
     out[0] = 'C';
-    out[1] = by_shape ? BY_SHAPE : BY_SORT;
-    base_put_le64(out + 2, by_shape ? q->shape : hash_properties(q, q->orders, q->order_count));
+    out[1] = BY_SORT;
+    base_put_le64(out + 2, hash_properties(q, q->orders, q->order_count));
     out[10] = (uint8_t)cursor->side;
-    if (!by_shape) {
-        *at++ = q->distinct;
-        for (size_t i = 0; i <= q->order_count; i++)
-            *at++ = is_descending(q, i);
-        base_put_le32(at, (uint32_t)rank.len);
-        at += 4;
-    }
+    *at++ = q->distinct;
+    for (size_t i = 0; i <= q->order_count; i++)
+        *at++ = is_descending(q, i);
+    base_put_le32(at, (uint32_t)rank.len);
+    at += 4;
     at = put_bytes(at, rank);
     if (cursor->tail.len > 0) {
         base_put_le64(at, hash_properties(q, q->trailing, q->trailing_count));

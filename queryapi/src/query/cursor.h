@@ -13,7 +13,7 @@
  *   tail        only with trailing orders (query.h): the hash of their properties (8), `inside`
  *               (1), and their values
  *
- * Format 2 is issued below feature level 4, and always read. It holds only in its own query:
+ * Format 2 was issued below feature level 4, and is still read. It holds only in its own query:
  *
  *   43 02, the query's shape (8; query.h), side (1), rank
  *
@@ -44,9 +44,8 @@ struct qry_cursor {
     struct base_bytes tail;
     bool inside; /* the rank has further results behind the tail */
 };
-/* `level` is the cluster's feature level. */
 struct base_bytes qry_cursor_encode(const struct qry_query *query, const struct qry_cursor *cursor,
-                                    uint32_t level, struct base_arena *arena);
+                                    struct base_arena *arena);
 /* The place in this query, in `arena` or borrowed from `bytes`. INVALID_ARGUMENT: not a cursor, or
  * one that does not hold in the query. */
 struct base_status qry_cursor_decode(const struct qry_query *query, struct base_bytes bytes,

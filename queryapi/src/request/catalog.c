@@ -173,7 +173,7 @@ static CH_WAITS struct base_status load(struct txn_client *txn, const char *data
         CH_MESSAGE(&definitions->arena, qry_settings, strata__queryapi__v1__settings);
     while (page.more) {
         BASE_TRY(txn_scan(txn, database, definitions->read_at, &scan, deadline, pages, &page));
-        BASE_TRY(qry_ended_ids_fail(d, &page, &definitions->ended_id));
+        BASE_TRY(qry_ended_ids_fail(d, &page));
         for (size_t i = 0; i < page.count; i++)
             BASE_TRY(take_row(definitions, &page.rows[i]));
         definitions->read_at = page.read_at;
@@ -274,7 +274,7 @@ bool qry_may_be_new(const struct qry_server *server, const struct qry_definition
     unsigned all =
         QRY_USERS | QRY_INNER_KEYS | (level >= QRY_FOREIGN_KEYS_LEVEL ? QRY_FOREIGN_KEYS : 0);
     return (all & ~definitions->complete) && !definitions->filling &&
-           definitions->contents != QRY_CONTENTS_OCCUPIED && level >= QRY_INNER_KEYS_LEVEL;
+           definitions->contents != QRY_CONTENTS_OCCUPIED;
 }
 
 static bool is_building(const struct qry_index *backfill)

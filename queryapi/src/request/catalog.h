@@ -20,7 +20,7 @@ struct qry_server;
 
 typedef Strata__Queryapi__V1__Settings qry_settings;
 
-enum { QRY_USERS_LEVEL = 4, QRY_INNER_KEYS_LEVEL = 6, QRY_FOREIGN_KEYS_LEVEL = 8 };
+enum { QRY_FOREIGN_KEYS_LEVEL = 8 };
 
 /* What the commits that used a set of definitions have found in its database (qry_is_new). */
 enum qry_contents {
@@ -36,7 +36,6 @@ struct qry_definitions {
     struct base_arena arena;
     struct qry_index *indexes;
     size_t count;
-    uint64_t ended_id; /* of an index that has failed so, but is not stored as failed; or 0 */
     /* The backfills (build/backfill.h). NULL: it has not begun. */
     const struct qry_index *users, *inner_keys, *foreign_keys;
     unsigned complete;            /* the extras whose backfill is ready */

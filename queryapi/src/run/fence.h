@@ -1,9 +1,9 @@
 /* fence.h: the row that makes each page of an import or bulk delete commit exactly once.
  *
  * A commit cannot span databases, so the row is a note in the database that the operation writes.
- * It holds a Position (operations.proto), from feature level 6 on. Each page's commit requires the
- * position that its worker knows, and stores the next one. So of two workers only one commits a
- * page, and an adopter learns whether a commit with an unknown outcome has happened.
+ * It holds a Position (operations.proto). Each page's commit requires the position that its worker
+ * knows, and stores the next one. So of two workers only one commits a page, and an adopter learns
+ * whether a commit with an unknown outcome has happened.
  *
  * No page commits without the row. The end of the operation or of the database's generation
  * deletes it. Restores and clones copy no such notes. */

@@ -12,7 +12,7 @@
 
 #define GROUP BASE_BYTES_LIT("O")
 
-enum { LEVEL = 5, US_A_SECOND = 1000000, CALL_S = 5, EXPIRED_AT_ONCE = 10, TEXT_MAX = 4000 };
+enum { US_A_SECOND = 1000000, CALL_S = 5, EXPIRED_AT_ONCE = 10, TEXT_MAX = 4000 };
 
 struct txn_key qry_record_key(struct base_arena *arena, char row, struct base_bytes project,
                               const char *id)
@@ -93,7 +93,7 @@ struct base_status qry_cancellation(void)
 
 struct base_status qry_run_wanted(struct qry_run *run)
 {
-    if (!run->keep && !run->may_be_recorded)
+    if (!run->keep && !run->has_record)
         return BASE_STATUS_OK;
     struct base_arena arena = { 0 };
     struct qry_database d = operations_of(run, &arena);
@@ -174,8 +174,6 @@ struct base_status qry_record_store_ended(struct qry_database operations, qry_re
 {
     struct base_arena *arena = operations.arena;
     BASE_ASSERT(!qry_record_runs(record));
-    if (ch_cell_level(operations.env) < LEVEL)
-        return BASE_STATUS_OK;
     const char *id = base_arena_printf(
         arena, "%.*s-%08" PRIx32 "%08" PRIx32, BASE_FMT(record->kind),
         (uint32_t)(record->begun_us / US_A_SECOND), (uint32_t)ch_random(operations.env));
@@ -196,7 +194,7 @@ bool qry_cluster_has_level(struct qry_cluster cluster, uint32_t wanted, struct b
            base_status_drop(
                ch_name_get(cluster.naming, base_arena_printf(arena, CH_LEVEL_NAME, cluster.cell),
                            ch_in(cluster.env, CALL_S * CH_S), arena, &level)) == BASE_OK &&
-           strtol(base_bytes_cstr(arena, level.value), NULL, 10) >= wanted;
+           ch_level_parse(level.value) >= wanted;
 }
 
 void qry_heartbeat_fiber(void *arg)
@@ -208,11 +206,8 @@ void qry_heartbeat_fiber(void *arg)
     bool stored = false, last;
     do {
         base_arena_reset(&arena);
-        run->may_be_recorded =
-            run->may_be_recorded || qry_cluster_has_level(run->cluster, LEVEL, &arena);
         last = run->ended.set;
-        if (run->may_be_recorded &&
-            base_status_drop(record_write(run, stored, &arena)) == BASE_OK && !stored) {
+        if (base_status_drop(record_write(run, stored, &arena)) == BASE_OK && !stored) {
             stored = true;
             base_status_drop(oldest_expire(operations_of(run, &arena)));
         }

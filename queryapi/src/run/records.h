@@ -2,10 +2,10 @@
  *
  *   'O' project id   an operation of Google's API: the google.longrunning.Operation, as it is sent
  *                    to clients; then perhaps an ExportTrailer (server/transfers.h)
- *   'A' project id   that operation is under way and resumable, from feature level 6 on. It is
- *                    written with the 'O' row, and holds the worker's zone.
- *   'R' "" digits    the Record of a command or of an ended index build, from feature level 5 on.
- *                    The digits of its id begin with the time, so the oldest come first.
+ *   'A' project id   that operation is under way and resumable. It is written with the 'O' row,
+ *                    and holds the worker's zone.
+ *   'R' "" digits    the Record of a command or of an ended index build. The digits of its id
+ *                    begin with the time, so the oldest come first.
  *   'C' project id   somebody wants it cancelled; for a command, 'C' "" digits. This is a row of
  *                    its own, since the others belong to the process that does the work. Its
  *                    value is empty once the work is fenced.
@@ -48,8 +48,8 @@ struct base_status qry_records_delete(struct qry_database operations, const stru
 struct base_status qry_records_expire(struct qry_database operations,
                                       const struct txn_page *page) CH_WAITS BASE_MUST_CHECK;
 
-/* Stores the record of work that has ended without a run, from feature level 5 on. It sets the id
- * and updated_us, and makes the texts fit. */
+/* Stores the record of work that has ended without a run. It sets the id and updated_us, and makes
+ * the texts fit. */
 struct base_status qry_record_store_ended(struct qry_database operations,
                                           qry_record *record) CH_WAITS BASE_MUST_CHECK;
 

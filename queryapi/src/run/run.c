@@ -37,6 +37,7 @@ void qry_run_begin(struct qry_run *run)
     struct ch_env *env = run->cluster.env;
     if (!run->kind || !run->cluster.txn)
         return;
+    run->has_record = true;
     run->record.state = QRY_RECORD(RUNNING);
     run->asked = ch_now(env);
     run->record.begun_us = ch_wall_us(env);
@@ -157,7 +158,7 @@ struct base_status qry_run_check(struct qry_run *run)
     ch_yield_if_long();
     run->checked = ch_now(run->cluster.env);
     /* A command that was suspended may have been reported as cancelled. */
-    if (run->may_be_recorded && run->checked > run->asked + QRY_RECORD_DEAD_S * CH_S / 2)
+    if (run->has_record && run->checked > run->asked + QRY_RECORD_DEAD_S * CH_S / 2)
         qry_run_fail(run, qry_run_wanted(run));
     BASE_TRY(base_status_copy(&run->failure));
     if (run->keep)
@@ -332,7 +333,7 @@ static CH_WAITS struct base_status rows_read(void *self, struct qry_page *page)
                  ? txn_scan_live(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows)
                  : txn_scan(d.txn, d.name, s->timestamp, &s->scan, d.deadline, d.arena, &rows));
     if (skips) /* A copy lacks the ended entries, so it must not get their index as ready. */
-        BASE_TRY(qry_ended_ids_fail(d, &rows, NULL));
+        BASE_TRY(qry_ended_ids_fail(d, &rows));
     page->items = rows.rows;
     page->count = rows.count;
     page->last = !rows.more;

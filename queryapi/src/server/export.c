@@ -1,7 +1,6 @@
 /* export.c: ExportEntities. An export is one snapshot: everything is read at the time it began. It
  * goes through its parts, and through each part in the order of its rows. A resumable export
  * (resume.h) saves a checkpoint whenever a file is whole. Any other fails when its server stops. */
-#include "chassis/version.h"
 #include "entity/rows.h"
 #include "entity/stored.h"
 #include "local_paths.h"
@@ -147,10 +146,14 @@ static CH_WAITS struct base_status reopen(struct qry_transfer *t)
 {
     struct exporting *e = exporting_init(t);
     const qry_checkpoint *checkpoint = &t->checkpoint;
-    struct qry_export_plan plan = { checkpoint->id, checkpoint->file_bytes, checkpoint->begun_us,
-                                    !checkpoint->array_meanings };
+    struct qry_export_plan plan = { .id = checkpoint->id,
+                                    .file_bytes = checkpoint->file_bytes,
+                                    .begun_us = checkpoint->begun_us };
     struct base_bytes url = ch_bytes_of(checkpoint->output_url), file;
     const char *folder;
+    /* An export that began below feature level 5 gets array meanings from here on. A later attempt
+     * by 1.5.0 must write the same files as this one (export_folder.h, invariant 3). */
+    t->checkpoint.array_meanings = true;
     base_buf_set(&e->last_row, ch_bytes_of(checkpoint->last_row));
     qry_cut(url, BASE_BYTES_LIT("/"), true, &url, &file);
     BASE_TRY(qry_location_of(t->buckets, url, &t->arena, &folder));
@@ -213,8 +216,7 @@ static CH_WAITS struct base_status begin(struct qry_request *request, struct qry
         checkpoint->id = plan->id;
         checkpoint->file_bytes = plan->file_bytes;
         checkpoint->begun_us = plan->begun_us;
-        checkpoint->array_meanings = ch_cell_level(request->server->env) >= 5;
-        plan->as_level_4 = !checkpoint->array_meanings;
+        checkpoint->array_meanings = true;
     }
     return qry_transfer_begin(request, t, operation);
 }

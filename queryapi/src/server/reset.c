@@ -1,22 +1,13 @@
 /* reset.c: deletes all entities, as tests want it between two runs. A database gets a new
- * generation that has only its definitions. Below feature level 4, or while a zone is away, its
- * entities are deleted page by page instead.
+ * generation that has only its definitions.
  *
  * A reset visits only the databases that have got rows since this server's last one. The txservers
  * name them, so it does not matter which server or command has written. */
-#include "chassis/version.h"
 #include "ledger/ledger.h"
 #include "lifecycle.h"
 #include "request/kind_walk.h"
 #include "txlayer/listing.h"
-#include "upkeep/bulk.h"
 #include "upkeep/upkeep.h"
-
-static CH_WAITS struct base_status delete_by_pages(struct qry_request *request)
-{
-    struct qry_run run = { { request->server->env, request->server->txn } };
-    return qry_run_end(&run, qry_bulk_delete(&(struct qry_bulk){ request, &run }));
-}
 
 static CH_WAITS struct base_status try_replace(struct qry_request *request)
 {
@@ -41,17 +32,11 @@ static CH_WAITS struct base_status empty(struct qry_request *request, bool *had_
     if (first.scanned.count == 0)
         return BASE_STATUS_OK;
     *had_entities = true;
-    if (ch_cell_level(request->server->env) < 4)
-        return delete_by_pages(request);
     do
         status = try_replace(request);
     while (qry_try_again(request->server->env, &status, &tries));
-    if (!base_failed(status))
-        return qry_ledger_outdate(request->server, request->database);
-    if (status.inner) /* the commit may still happen */
-        return status;
-    base_status_free(&status);
-    return delete_by_pages(request);
+    BASE_TRY(status);
+    return qry_ledger_outdate(request->server, request->database);
 }
 
 static CH_WAITS struct base_status empty_named(struct qry_server *server, const char *database,

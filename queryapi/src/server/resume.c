@@ -4,19 +4,13 @@
 #include <stdio.h>
 
 #include "base/codec.h"
-#include "chassis/version.h"
 #include "request/stall.h"
 #include "worker.h"
 
 #define LOCKS_NAME "/%s/locks/queryapi/export"
 
 enum { PATH_BYTES = 160, LOOK_FIRST_S = 1, LOOK_S = 15, LOOK_BUSY_S = 2, LOCK_S = 1, CALL_S = 30 };
-enum { EXPORTS_LEVEL = 4, ALL_LEVEL = 6, STARTING_S = 600, US_A_SECOND = 1000000 };
-
-static bool can_resume(const struct qry_server *server, uint32_t level)
-{
-    return server->naming && ch_cell_level(server->env) >= level;
-}
+enum { STARTING_S = 600, US_A_SECOND = 1000000 };
 
 static const char *lock_path(const struct qry_server *server, const char *id, char path[PATH_BYTES])
 {
@@ -68,7 +62,7 @@ static const char *home_of(struct qry_transfer *t)
 struct base_status qry_resumable_begin(struct qry_transfer *t)
 {
     struct qry_server *server = t->request.server;
-    if (!can_resume(server, t->kind == &qry_exports ? EXPORTS_LEVEL : ALL_LEVEL))
+    if (!server->naming)
         return BASE_STATUS_OK;
     if (t->kind->has_snapshot) {
         BASE_TRY(lock_take(server, t->run.id, t->request.deadline, &t->lock));
@@ -80,7 +74,7 @@ struct base_status qry_resumable_begin(struct qry_transfer *t)
     t->resumable = t->held || !t->kind->has_snapshot;
     t->checkpoint.attempt = t->resumable;
     t->checkpoint.database_id = ch_data_of(t->request.scope.database);
-    t->checkpoint.listed = t->resumable && can_resume(server, ALL_LEVEL);
+    t->checkpoint.listed = t->resumable;
     if (t->checkpoint.listed)
         t->checkpoint.home = ch_data_str(home_of(t));
     return BASE_STATUS_OK;
@@ -263,8 +257,7 @@ static CH_WAITS struct base_status look(struct qry_server *server, struct base_a
 {
     struct looking l = { server, arena, ch_in(server->env, CALL_S * CH_S) };
     struct base_status first = BASE_STATUS_OK;
-    if (can_resume(server, ALL_LEVEL))
-        BASE_TRY(rows_find(&l));
+    BASE_TRY(rows_find(&l));
     BASE_TRY(holds_find(&l));
     *count = l.count;
     server->sees_operations = l.count > 0;
@@ -291,8 +284,7 @@ void qry_resume_fiber(void *arg)
     while (ch_sleep_until(server->env, ch_in(server->env, pause)) == CH_TIMEOUT) {
         struct base_arena arena = { 0 };
         size_t count = 0;
-        struct base_status status =
-            can_resume(server, EXPORTS_LEVEL) ? look(server, &arena, &count) : BASE_STATUS_OK;
+        struct base_status status = server->naming ? look(server, &arena, &count) : BASE_STATUS_OK;
         qry_stall_note(server->env, &stall, &status);
         base_status_free(&status);
         base_arena_free(&arena);

@@ -1,5 +1,4 @@
-/* resume.h: transfers that go on when their server stops. Exports need feature level 4 for that,
- * and the others level 6.
+/* resume.h: transfers that go on when their server stops.
  *
  * Such a transfer has a checkpoint in its row, and its worker has a lock in its zone. One that
  * reads a snapshot also has a lasting hold (txlayer.h), with the operation's id and with its

@@ -82,7 +82,7 @@ static CH_WAITS struct base_status add_writes(struct qry_committing *c, struct q
     change->changed = true;
     if (c->happened_at)
         return BASE_STATUS_OK;
-    unsigned extras = qry_extras_indexed(c->request->server, c->definitions) | c->spared;
+    unsigned extras = qry_extras_indexed(c->definitions) | c->spared;
     if (change->entity) {
         c->expires_unindexed |=
             qry_expires_unindexed(c->definitions->settings, change->key, change->entity, arena);

@@ -24,7 +24,7 @@ static uint64_t defined_id(const struct txn_row *row)
 }
 
 /* An index that is being deleted, or has failed already, stays as it is. */
-static struct base_status row_fail(struct txn_row *row, struct base_arena *arena, uint64_t *id)
+static struct base_status row_fail(struct txn_row *row, struct base_arena *arena)
 {
     ProtobufCMessage *message;
     BASE_TRY(
@@ -35,12 +35,10 @@ static struct base_status row_fail(struct txn_row *row, struct base_arena *arena
     index->ready = false;
     index->failure = ch_data_str(QRY_ENDED_ID_FAILURE);
     row->value = ch_proto_bytes(arena, message);
-    if (id)
-        *id = index->id;
     return BASE_STATUS_OK;
 }
 
-struct base_status qry_ended_ids_fail(struct qry_database d, struct txn_page *page, uint64_t *id)
+struct base_status qry_ended_ids_fail(struct qry_database d, struct txn_page *page)
 {
     struct txn_ended ended = { 0 };
     if (!page->common.unread && !page->common.found)
@@ -50,7 +48,7 @@ struct base_status qry_ended_ids_fail(struct qry_database d, struct txn_page *pa
         if (defined && !ended.read_at)
             BASE_TRY(txn_ended_get(d.txn, d.name, page->read_at, d.deadline, d.arena, &ended));
         if (defined && qry_index_has_ended(&ended, defined))
-            BASE_TRY(row_fail(&page->rows[i], d.arena, id));
+            BASE_TRY(row_fail(&page->rows[i], d.arena));
     }
     return BASE_STATUS_OK;
 }

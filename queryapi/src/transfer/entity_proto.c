@@ -99,7 +99,7 @@ static void put_user(struct base_buf *out, const qry_entity *user)
     qry_wire_close_group(out, USER);
 }
 
-static void put_value(struct base_buf *out, const qry_value *value, bool as_level_4)
+static void put_value(struct base_buf *out, const qry_value *value)
 {
     size_t start;
     switch (value->value_type_case) {
@@ -138,7 +138,7 @@ static void put_value(struct base_buf *out, const qry_value *value, bool as_leve
             break;
         }
         start = qry_wire_open(out, TEXT);
-        qry_entity_proto_put_as(out, value->entity_value, as_level_4);
+        qry_entity_proto_put(out, value->entity_value);
         qry_wire_close(out, start);
         break;
     default: /* null has no field */
@@ -166,8 +166,7 @@ int32_t qry_entity_proto_meaning(const qry_value *value)
 
 /* `meaning`: what to write if the value has none. `array_meaning` may be NULL. */
 static void put_property(struct base_buf *out, struct base_bytes name, const qry_value *value,
-                         bool in_array, int32_t meaning, const int32_t *array_meaning,
-                         bool as_level_4)
+                         bool in_array, int32_t meaning, const int32_t *array_meaning)
 {
     size_t start = qry_wire_open(out, value->exclude_from_indexes ? RAW_PROPERTY : PROPERTY);
     int32_t own = qry_entity_proto_meaning(value);
@@ -178,7 +177,7 @@ static void put_property(struct base_buf *out, struct base_bytes name, const qry
     qry_wire_put_bytes(out, NAME, name);
     qry_wire_put_number(out, MULTIPLE, in_array ? 1 : 0);
     size_t inner = qry_wire_open(out, PROPERTY_VALUE);
-    put_value(out, value, as_level_4);
+    put_value(out, value);
     qry_wire_close(out, inner);
     if (array_meaning)
         qry_wire_put_number(out, ARRAY_MEANING, (uint64_t)(int64_t)*array_meaning);
@@ -194,30 +193,23 @@ static bool elements_mean(const qry_array *array, int32_t meaning)
 }
 
 /* ARRAY_MEANING is written only where find_vector would not give the array's meaning back. */
-static void put_array(struct base_buf *out, struct base_bytes name, const qry_value *value,
-                      bool as_level_4)
+static void put_array(struct base_buf *out, struct base_bytes name, const qry_value *value)
 {
     static const qry_value nothing = GOOGLE__DATASTORE__V1__VALUE__INIT;
     const qry_array *array = value->array_value;
-    bool vector = value->meaning == AS_VECTOR && (as_level_4 || elements_mean(array, 0));
+    bool vector = value->meaning == AS_VECTOR && elements_mean(array, 0);
     bool needed = !vector && (value->meaning || elements_mean(array, AS_VECTOR));
-    const int32_t *meaning = needed && !as_level_4 ? &value->meaning : NULL;
+    const int32_t *meaning = needed ? &value->meaning : NULL;
     if (array->n_values == 0)
-        put_property(out, name, &nothing, false, IS_EMPTY_ARRAY, meaning, as_level_4);
+        put_property(out, name, &nothing, false, IS_EMPTY_ARRAY, meaning);
     for (size_t i = 0; i < array->n_values; i++) {
         qry_value element = *array->values[i];
         element.exclude_from_indexes |= value->exclude_from_indexes;
-        put_property(out, name, &element, true, vector ? AS_VECTOR : 0, i == 0 ? meaning : NULL,
-                     as_level_4);
+        put_property(out, name, &element, true, vector ? AS_VECTOR : 0, i == 0 ? meaning : NULL);
     }
 }
 
 void qry_entity_proto_put(struct base_buf *out, const qry_entity *entity)
-{
-    qry_entity_proto_put_as(out, entity, false);
-}
-
-void qry_entity_proto_put_as(struct base_buf *out, const qry_entity *entity, bool as_level_4)
 {
     if (entity->key) {
         size_t start = qry_wire_open(out, KEY);
@@ -228,9 +220,9 @@ void qry_entity_proto_put_as(struct base_buf *out, const qry_entity *entity, boo
         struct base_bytes name = ch_bytes_of(entity->properties[i]->key);
         const qry_value *value = entity->properties[i]->value;
         if (value->value_type_case == VALUE(ARRAY_VALUE))
-            put_array(out, name, value, as_level_4);
+            put_array(out, name, value);
         else
-            put_property(out, name, value, false, 0, NULL, as_level_4);
+            put_property(out, name, value, false, 0, NULL);
     }
     if (entity->key) {
         size_t start = qry_wire_open(out, ENTITY_GROUP);

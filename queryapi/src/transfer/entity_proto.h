@@ -17,8 +17,6 @@
 #include "queryapi/check.h"
 
 void qry_entity_proto_put(struct base_buf *out, const qry_entity *entity);
-/* With `as_level_4`, the bytes are those that version 1.2.0 writes, without that field. */
-void qry_entity_proto_put_as(struct base_buf *out, const qry_entity *entity, bool as_level_4);
 /* The meaning that a value has in a file. The value is not an array. */
 int32_t qry_entity_proto_meaning(const qry_value *value);
 /* The inverse of _put, in `arena`; text is borrowed from `bytes`. Nothing but the format is

@@ -276,7 +276,7 @@ struct base_status qry_export_put(struct qry_export *export, const qry_entity *e
     BASE_ASSERT(export->parts);
     if (export->parts->schema)
         qry_kind_schema_add(export->parts->schema, &export->arena, entity);
-    qry_entity_proto_put_as(&record, entity, export->plan.as_level_4);
+    qry_entity_proto_put(&record, entity);
     qry_log_put(&file_of(export)->buffer, &export->size, base_buf_bytes(&record));
     base_buf_free(&record);
     qry_export_skip(export, 0, 1, export->size - before);

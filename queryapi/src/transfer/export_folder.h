@@ -38,7 +38,6 @@ struct qry_export_part {
 struct qry_export_plan {
     uint64_t id, file_bytes;
     int64_t begun_us;
-    bool as_level_4; /* version 1.2.0 may make an attempt, and invariant 3 must hold for it too */
 };
 
 struct qry_export {

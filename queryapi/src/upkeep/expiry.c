@@ -23,7 +23,6 @@
 #include <sys/param.h>
 
 #include "chassis/clock.h"
-#include "chassis/version.h"
 #include "expired.h"
 #include "request/skip_scan.h"
 #include "request/stall.h"
@@ -240,15 +239,15 @@ static CH_WAITS struct base_status expire_indexed(struct qry_expiry *x)
     return status;
 }
 
-/* The round's state: `began` (8 bytes); from feature level 6 WALK_MARK, `changes` and `next_us`
- * (8 bytes each); and `row`. */
+/* The round's state: `began` (8 bytes); WALK_MARK, `changes` and `next_us` (8 bytes each), which a
+ * state from below feature level 6 lacks; and `row`. */
 struct walk {
     uint64_t began;
     uint64_t changes;      /* changes_of when it began */
     uint64_t next_us;      /* as in struct qry_expiry */
     struct base_bytes row; /* to go on from; empty: the walk is complete */
 };
-/* An earlier release takes this for a row before all kinds. */
+/* No `row` begins with this. */
 #define WALK_MARK BASE_BYTES_LIT("J")
 
 static struct walk walk_decode(struct base_bytes state)
@@ -267,11 +266,9 @@ static void walk_store(struct qry_round *round, const struct walk *w)
 {
     base_buf_clear(&round->state);
     base_buf_put_be64(&round->state, w->began);
-    if (ch_cell_level(round->request.server->env) >= 6) { /* all servers list unindexed writes */
-        base_buf_put_bytes(&round->state, WALK_MARK);
-        base_buf_put_be64(&round->state, w->changes);
-        base_buf_put_be64(&round->state, w->next_us);
-    }
+    base_buf_put_bytes(&round->state, WALK_MARK);
+    base_buf_put_be64(&round->state, w->changes);
+    base_buf_put_be64(&round->state, w->next_us);
     base_buf_put_bytes(&round->state, w->row);
 }
 
@@ -338,8 +335,7 @@ struct base_status qry_expire(struct qry_round *round)
         return BASE_STATUS_OK;
     }
     x.definitions = definitions;
-    if (ch_cell_level(round->request.server->env) >= 4) /* else the place is not stored */
-        round->until = ch_in(round->request.server->env, TURN_S * CH_S);
+    round->until = ch_in(round->request.server->env, TURN_S * CH_S);
     round->over = definitions->settings->n_times_to_live == 0;
     struct base_status status = BASE_STATUS_OK;
     if (!round->over)

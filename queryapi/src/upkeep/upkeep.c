@@ -7,7 +7,6 @@
 #include <uthash.h>
 
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "entity/rows.h"
 #include "request/stall.h"
 
@@ -251,8 +250,7 @@ static CH_WAITS struct base_status end_round(struct qry_round *round, const stru
         commit.read_key_count = 1;
     } else {
         values[STATE] = base_buf_bytes(&state);
-        if (ch_cell_level(server->env) >= 4)
-            values[PLACE] = base_buf_bytes(&round->place);
+        values[PLACE] = base_buf_bytes(&round->place);
     }
     for (size_t i = round->over ? LISTED : STATE; i < ROWS; i++)
         if (values[i].len > 0 || rows->values[i].found)

@@ -12,7 +12,7 @@
  *   'G' database        a generation of it ends. Written before that, or before one is staged.
  *   't', 'd', 'g' ...   its last round of each kind: when that began (a timestamp, 8 bytes), and
  *                       what the next one has to know
- *   'u', 'h' database   where a round of expiry or collection was cut short (feature level 4)
+ *   'u', 'h' database   where a round of expiry or collection was cut short
  *
  * 1. Every server looks at the rows now and then, and does the rounds that are due. A lock admits
  *    one server at a time. If that one dies, the round is still due, and another does it.

@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "base/codec.h"
 #include "names_double.h"
+#include "txlayer/ended.h"
 
 #define NAMES "10.0.0.9:7000"
 
@@ -45,7 +47,7 @@ static void connect_and_run(void *arg)
         ch_client_free(body->t->second);
 }
 
-void bed_run(void (*run)(struct bed *t))
+void bed_run(uint32_t level, void (*run)(struct bed *t))
 {
     CH_FIBER_ENTRY();
     struct bed *t = calloc(1, sizeof(*t));
@@ -56,8 +58,10 @@ void bed_run(void (*run)(struct bed *t))
     t->node = ch_sim_node(t->sim, "query", "10.0.0.1");
     t->names = names_double_new();
     names_double_publish(t->names, "/local/queryserver/0", "10.0.0.1:8086", true);
+    names_double_level(t->names, "local", level);
     names_double_node(t->names, t->sim, NAMES);
     t->env = ch_sim_tester_env(t->sim);
+    ch_cell_level_learn(t->env, base_bytes_str(base_arena_printf(&t->arena, "%u", level)));
     double_init(&t->store);
     t->store.seed = ch_sim_seed(1);
     t->store.clock_us = clock_us;
@@ -117,4 +121,31 @@ struct txn_page bed_rows(struct bed *t, struct txn_client *txn, const char *data
         }
     }
     return all;
+}
+
+void bed_drop_ended(struct bed *t, const char *database)
+{
+    /* A client without generations sees the keys as they are stored. */
+    const struct txn_client_options options = { .target = strchr(t->flag, '=') + 1 };
+    struct txn_client *txn = txn_client_new(t->env, &options);
+    const struct txn_key key = txn_ended_key();
+    struct txn_value ended;
+    struct txn_scan scan = { .keys_only = true };
+    OK(txn_get(txn, database, 0, &key, 1, CH_NEVER, &t->arena, &ended, NULL));
+    while (ended.found && base_take_lenbytes(&ended.value, &scan.start) &&
+           base_take_lenbytes(&ended.value, &scan.end))
+        for (struct txn_page page = { .more = true }; page.more; txn_scan_advance(&scan, &page)) {
+            OK(txn_scan(txn, database, 0, &scan, CH_NEVER, &t->arena, &page));
+            struct txn_write *deletes = BASE_NEW_ARRAY(&t->arena, struct txn_write, page.count);
+            for (size_t i = 0; i < page.count; i++)
+                deletes[i] = (struct txn_write){ .key.key = page.rows[i].key, .is_delete = true };
+            const struct qry_database d = { .env = t->env,
+                                            .txn = txn,
+                                            .name = database,
+                                            .deadline = CH_NEVER,
+                                            .arena = &t->arena };
+            if (page.count)
+                OK(qry_database_write(d, (struct txn_commit){ 0 }, deletes, page.count));
+        }
+    txn_client_free(txn);
 }

@@ -5,10 +5,14 @@
 
 #include "chassis/rpc_client.h"
 #include "chassis/sim.h"
+#include "chassis/version.h"
 #include "google/protobuf/any.pb-c.h"
 #include "ok.h"
 #include "request/server.h"
 #include "txn_double.h"
+
+/* A first commit also stores the version of the definitions, and two states of backfills. */
+enum { BED_NEW_ROWS = 3 };
 
 enum { BED_ARGS = 7 };
 struct bed {
@@ -32,23 +36,27 @@ struct bed {
     struct ch_service_args args2;
 };
 
-/* Runs body on a fiber of a tester's node. */
-#define BED_TEST(name)                              \
+/* Runs body on a fiber of a tester's node, in a cluster of the newest feature level. */
+#define BED_TEST(name) BED_TEST_AT(ch_program_level(), name)
+#define BED_TEST_AT(level, name)                    \
     static void bed_##name(struct bed *t) CH_WAITS; \
     Test(queryapi, name, .timeout = 1200)           \
     {                                               \
         CH_FIBER_ENTRY();                           \
-        bed_run(bed_##name);                        \
+        bed_run(level, bed_##name);                 \
     }                                               \
     static void bed_##name(struct bed *t)
 
-void bed_run(void (*body)(struct bed *t));
+void bed_run(uint32_t level, void (*body)(struct bed *t));
 void bed_restart(struct bed *t) CH_WAITS;
 /* Starts a second queryserver beside the first. */
 void bed_second(struct bed *t) CH_WAITS;
 /* Reads all rows of a range now, in however many pages they come. An empty `to` means no end. */
 struct txn_page bed_rows(struct bed *t, struct txn_client *txn, const char *database,
                          const char *from, const char *to) CH_WAITS;
+/* Deletes the rows in a database's ended ranges (txlayer/ended.h). The txservers do that after the
+ * retention, and the double never does. */
+void bed_drop_ended(struct bed *t, const char *database) CH_WAITS;
 
 enum {
     LOOKUP,

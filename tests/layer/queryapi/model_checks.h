@@ -63,7 +63,7 @@ void model_check_results(struct model_checker *w) CH_WAITS;
 /* Follows model_check_results, and checks the results behind an offset. */
 void model_check_rest(struct model_checker *w, int offset) CH_WAITS;
 /* Follows model_check_results. One of its cursors must also hold in a query with other filters,
- * another projection or reversed orders. That needs feature level 4. */
+ * another projection or reversed orders. */
 void model_check_changed_query(struct model_checker *w) CH_WAITS;
 /* Checks a count alone, with any projection, of all results or a part. */
 void model_check_count(struct model_checker *w) CH_WAITS;

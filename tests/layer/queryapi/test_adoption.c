@@ -11,11 +11,6 @@
 
 enum { EACH = 120, ALL = 6 * EACH };
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "6 test";
-}
-
 static CH_WAITS void pass(struct bed *t, ch_time time)
 {
     ch_sleep_until(t->env, ch_in(t->env, time));
@@ -37,7 +32,6 @@ static CH_WAITS void populate(struct bed *t)
 {
     t->argv[4] = "--export-dir=/exports";
     t->argv[5] = "--statistics-every=0s";
-    names_double_publish(t->names, "/local/settings/level", "6", true);
     bed_restart(t);
     pass(t, CH_S);
     for (int i = 0; i < 6; i++)
@@ -319,12 +313,12 @@ static CH_WAITS qry_operation *clone_half(struct bed *t)
     return o;
 }
 
-/* It has two rows for each entity, the settings with their version, and the state of the backfill
- * of users. */
+/* It has two rows for each entity, the settings with their version, and the states of the backfills
+ * of users and of foreign keys. */
 static CH_WAITS void clone_check(struct bed *t, const qry_operation *o)
 {
     ends_with(t, o, "\"tags\":{\"k\":\"v\"}");
-    cr_assert_eq(cloned_rows(t), 2 * ALL + 3, "%zu", cloned_rows(t));
+    cr_assert_eq(cloned_rows(t), 2 * ALL + 4, "%zu", cloned_rows(t));
 }
 
 static CH_WAITS struct txn_row first_cloned(struct bed *t, struct txn_client *txn)
@@ -364,8 +358,10 @@ BED_TEST(a_clone_starts_over_if_its_staged_rows_have_expired)
     struct base_buf from = { 0 };
     bool staging;
     pass(t, 7200 * CH_S);
-    while (cloned_rows(t))
+    while (cloned_rows(t)) {
         OK(txn_generations_collect(txn, "p/copy", &from, CH_NEVER, &staging));
+        bed_drop_ended(t, "p/copy");
+    }
     base_buf_free(&from);
     txn_client_free(txn);
     start(t);
@@ -379,7 +375,7 @@ BED_TEST(another_zone_continues_a_clone)
     size_t before = cloned_rows(t);
     t->store.holds[0].at = 0;
     t->argv[4] = "--cell=other";
-    names_double_publish(t->names, "/other/settings/level", "6", true);
+    names_double_level(t->names, "other", ch_program_level());
     start(t);
     pass(t, (QRY_TRANSFER_DEAD_S - 10) * CH_S);
     cr_assert_eq(cloned_rows(t), before);

@@ -5,7 +5,6 @@
 #include "chassis/fault.h"
 #include "chassis/naming.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "ledger/book.h"
 
 #define LONG_AGO "{'timestampValue':'2001-01-01T00:00:00Z'}"
@@ -37,7 +36,6 @@ static CH_WAITS void put(struct bed *t, const char *name_space, int count, const
     bed_call(t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[%s]}",
              base_buf_keep_str(&t->arena, &all));
     config_of(t)->statistics_every = 0;
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
 }
 
 static size_t count(struct bed *t, const char *letter)
@@ -135,9 +133,7 @@ BED_TEST(a_build_goes_on_after_restarts)
     bed_call(t, ADMIN_CREATE_INDEX, INDEX);
     for (int i = 0; i < 10; i++) { /* no server lives long enough for all pages */
         bed_restart(t);
-        pass(t, 1);
-        ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
-        pass(t, 90);
+        pass(t, 91);
     }
     t->store.scan_us = 0;
     cr_assert_eq(count(t, "C"), 1400u);

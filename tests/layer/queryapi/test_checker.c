@@ -2,7 +2,7 @@
  * commits would have written, also while clients write and indexes come and go. */
 #include "bed.h"
 #include "build/build.h"
-#include "chassis/version.h"
+#include "old_entities.h"
 #include "queryapi/checker.h"
 #include "queryapi/fill.h"
 #include "queryapi/key_text.h"
@@ -219,13 +219,14 @@ BED_TEST(large_entities_are_read_a_few_at_a_time)
 
 BED_TEST(the_rows_of_users_count_when_their_backfill_is_ready)
 {
-    bed_call(t, COMMIT,
-             MUTATE("'upsert':{'key':" KEY ",'properties':{'v':{'arrayValue':{'values':[" USER
-                    ",{'integerValue':1}]}}}}"),
-             1);
+    old_entity_store(t, BELOW_LEVEL_4,
+                     bed_request(t, COMMIT,
+                                 MUTATE("'upsert':{'key':" KEY
+                                        ",'properties':{'v':{'arrayValue':{'values':[" USER
+                                        ",{'integerValue':1}]}}}}"),
+                                 1));
     size_t before = rows_of(t, "P", "Q").count;
     cr_assert_eq(found(t, true), 0u);
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
     bed_call(t, RUN_QUERY,
              "{'query':{'kind':[{'name':'A'}],'filter':{'propertyFilter':{'property':"
              "{'name':'v'},'op':'EQUAL','value':" USER "}}}}");
@@ -331,7 +332,7 @@ static void delete_first_index(void *arg)
 {
     CH_FIBER_ENTRY();
     struct bed *t = arg;
-    while (!double_count(&t->store, "p/", BASE_BYTES_LIT("MX")))
+    while (!double_count(&t->store, "p/", BASE_BYTES_LIT("MX\0")))
         ch_sleep_until(t->env, ch_in(t->env, CH_MS));
     bed_call(t, DELETE_INDEX, "{'id':'1'}");
 }
@@ -413,7 +414,6 @@ BED_TEST(writes_and_builds_cause_no_finding)
 BED_TEST(replacements_and_deletions_cause_no_finding)
 {
     struct ch_gather all;
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
     begin(t, &all, replace_always);
     while (turns < 20)
         cr_assert_eq(found(t, true), 0u, "%s", last_text);

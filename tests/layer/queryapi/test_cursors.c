@@ -1,7 +1,6 @@
 /* A cursor is a position, and holds in other queries with the same sort properties. test_model.c
  * tries that at random. Here are the refusals, the formats, and projections sorted by key. */
 #include "bed.h"
-#include "chassis/version.h"
 
 /* What 1.1.0 issues after the second result of "SELECT * FROM A ORDER BY n". */
 #define OLD_CURSOR "QwJEDWfCQ5f0gQECgAAAAAAAAAFBAAEBgAAAAAAAAAI="
@@ -26,9 +25,8 @@ static const char *array(struct bed *t, const char *name, int count)
 }
 
 /* Entities 1 to 4, with n = 1, 1, 2, 2, with w = 4 to 1, and with m = [1, 2]. */
-static CH_WAITS void fill(struct bed *t, const char *level)
+static CH_WAITS void fill(struct bed *t)
 {
-    ch_cell_level_learn(t->server->env, base_bytes_str(level));
     for (int i = 1; i <= 4; i++)
         put(t, i,
             base_arena_printf(&t->arena, "'n':{'integerValue':'%d'},'w':{'integerValue':'%d'},%s",
@@ -86,12 +84,9 @@ static CH_WAITS void load(struct bed *t, const char *properties)
     bed_call(t, LOAD_INDEXES, "{'yaml':'%s'}", bed_base64(t, ch_data_str(yaml)));
 }
 
-/* During an upgrade, a server of 1.1.0 may get the next page. */
-BED_TEST(the_new_format_waits_for_the_level_and_the_old_one_stays_valid)
+BED_TEST(an_old_cursor_stays_valid)
 {
-    fill(t, "3");
-    cr_assert_str_eq(cursor_of(t, "SELECT * FROM A ORDER BY n LIMIT 2", ""), OLD_CURSOR);
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
+    fill(t);
     cr_assert_str_neq(cursor_of(t, "SELECT * FROM A ORDER BY n LIMIT 2", ""), OLD_CURSOR);
     finds(t, "SELECT * FROM A ORDER BY n OFFSET @c", OLD_CURSOR, "3 4");
     finds(t, "SELECT * FROM A ORDER BY n LIMIT @c", OLD_CURSOR, "1 2");
@@ -100,7 +95,7 @@ BED_TEST(the_new_format_waits_for_the_level_and_the_old_one_stays_valid)
 
 BED_TEST(another_kind_namespace_or_sort_property_is_refused)
 {
-    fill(t, "4");
+    fill(t);
     load(t, "{name: n}, {name: w}");
     const char *cursor = cursor_of(t, "SELECT * FROM A ORDER BY n LIMIT 2", "");
     refuses(t, "other", "SELECT * FROM A ORDER BY n OFFSET @c", cursor);
@@ -117,7 +112,7 @@ BED_TEST(another_kind_namespace_or_sort_property_is_refused)
 /* The index would put entity 2 before entity 1. The pages go on in the order of the first. */
 BED_TEST(a_projection_keeps_the_order_of_its_cursor)
 {
-    fill(t, "4");
+    fill(t);
     load(t, "{name: n}, {name: w}");
     const char *cursor = cursor_of(t, "SELECT * FROM A ORDER BY n LIMIT 1", "");
     finds(t, "SELECT n FROM A ORDER BY n OFFSET @c", cursor, "2:1 3:2 4:2");
@@ -130,7 +125,7 @@ BED_TEST(a_projection_keeps_the_order_of_its_cursor)
 /* A new index offers the projected property in the other direction. */
 BED_TEST(directions_that_the_planner_chose_follow_the_cursor)
 {
-    fill(t, "4");
+    fill(t);
     load(t, "{name: n}, {name: w, direction: desc}");
     const char *cursor = cursor_of(t, "SELECT w FROM A ORDER BY n LIMIT 3", "");
     load(t, "{name: n}, {name: w}");
@@ -140,7 +135,7 @@ BED_TEST(directions_that_the_planner_chose_follow_the_cursor)
 
 BED_TEST(a_sort_order_on_the_only_key_allows_an_inequality)
 {
-    fill(t, "4");
+    fill(t);
     finds(t, "SELECT * FROM A WHERE __key__ = KEY(A, 3) AND n > 1 ORDER BY __key__", "", "3");
     finds(t, "SELECT w FROM A WHERE __key__ = KEY(A, 3) AND m > 0 ORDER BY __key__", "", "3:2");
     finds(t, "SELECT * FROM A WHERE __key__ = KEY(A, 2) AND n > 1 ORDER BY __key__", "", "");
@@ -148,7 +143,7 @@ BED_TEST(a_sort_order_on_the_only_key_allows_an_inequality)
 
 BED_TEST(distinct_on_may_come_and_go)
 {
-    fill(t, "4");
+    fill(t);
     finds(t, "SELECT DISTINCT n FROM A OFFSET @c", cursor_of(t, "SELECT n FROM A LIMIT 1", ""),
           "3:2");
     finds(t, "SELECT n FROM A OFFSET @c", cursor_of(t, "SELECT DISTINCT n FROM A LIMIT 1", ""),
@@ -157,7 +152,7 @@ BED_TEST(distinct_on_may_come_and_go)
 
 BED_TEST(a_cursor_inside_an_array_needs_the_same_projection)
 {
-    fill(t, "4");
+    fill(t);
     finds(t, "SELECT m FROM A ORDER BY __key__, m DESC LIMIT 3", "", "1:2 1:1 2:2");
     const char *inside = cursor_of(t, "SELECT m FROM A ORDER BY __key__ LIMIT 5", "");
     const char *behind = cursor_of(t, "SELECT m FROM A ORDER BY __key__ LIMIT 6", "");

@@ -2,9 +2,7 @@
  * show that nothing reads them meanwhile, and that no index gets their id. */
 #include "bed.h"
 #include "build/build.h"
-#include "chassis/version.h"
 #include "ledger/book.h"
-#include "names_double.h"
 #include "queryapi/checker.h"
 #include "queryapi/fill.h"
 #include "request/kind_walk.h"
@@ -15,11 +13,6 @@ _Static_assert((int)LARGE > QRY_KIND_PAGE_ROWS, "a large index has more than a p
 #define MUTATE(what) "{'mode':'NON_TRANSACTIONAL','mutations':[{" what "}]}"
 #define WHY "the id of a deleted index"
 #define KEY "{'path':[{'kind':'A','id':1}]}"
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "6 test";
-}
 
 static CH_WAITS void pass(struct bed *t, ch_time time)
 {
@@ -35,11 +28,10 @@ static CH_WAITS uint64_t load(struct bed *t)
 }
 
 /* The index gets the square of `values` as its number of entries. */
-static CH_WAITS void populate(struct bed *t, const char *level, int values)
+static CH_WAITS void populate(struct bed *t, int values)
 {
     const char *list = "";
     t->argv[4] = "--statistics-every=0s";
-    names_double_publish(t->names, "/local/settings/level", level, true);
     bed_restart(t);
     pass(t, CH_S);
     for (int i = 0; i < values; i++)
@@ -107,7 +99,7 @@ static CH_WAITS void end_first_id(struct bed *t)
 
 BED_TEST(a_large_index_ends_on_full_disks_and_nothing_reads_its_entries)
 {
-    populate(t, "6", VALUES);
+    populate(t, VALUES);
     double bytes = counted_bytes(t);
     t->store.full = true;
     t->server->ledger = base_arena_alloc(&t->arena, 1); /* a simulated server keeps none */
@@ -120,17 +112,10 @@ BED_TEST(a_large_index_ends_on_full_disks_and_nothing_reads_its_entries)
     cr_assert_lt(cloned_rows(t), LARGE / 10);
 }
 
-BED_TEST(below_level_6_the_entries_are_deleted)
-{
-    populate(t, "5", VALUES);
-    delete_index(t);
-    cr_assert_eq(entries(t), 0);
-}
-
 BED_TEST(the_id_of_a_small_index_is_given_again_but_none_that_has_ended)
 {
     t->store.plain_answers = true;
-    populate(t, "6", 3);
+    populate(t, 3);
     delete_index(t);
     cr_assert_eq(load(t), 1);
     delete_index(t);
@@ -140,7 +125,7 @@ BED_TEST(the_id_of_a_small_index_is_given_again_but_none_that_has_ended)
 
 BED_TEST(a_restore_into_an_emptied_database_may_use_an_ended_id)
 {
-    populate(t, "6", VALUES);
+    populate(t, VALUES);
     delete_index(t);
     bed_call(t, COMMIT, MUTATE("'delete':" KEY));
     struct qry_run run = { { t->env, t->server->txn }, .id = "1" };
@@ -154,15 +139,12 @@ BED_TEST(a_restore_into_an_emptied_database_may_use_an_ended_id)
 
 BED_TEST(an_index_fails_if_a_recovery_has_left_it_with_an_ended_id)
 {
-    populate(t, "6", 3);
+    populate(t, 3);
     pass(t, CH_S);
     end_first_id(t);
     OK(qry_builds_note((struct qry_database){ t->env, t->server->txn, "p/", CH_NEVER, &t->arena }));
     pass(t, 60 * CH_S);
     cr_assert(strstr(bed_json(t, bed_call(t, LIST_INDEXES, "{}")), WHY));
-    struct txn_page stored = bed_rows(t, t->server->txn, "p/", "MX", "MX\1");
-    cr_assert(memmem(stored.rows[0].value.data, stored.rows[0].value.len, WHY, strlen(WHY)),
-              "older servers read only the stored state");
     cr_assert_eq(load(t), 2);
 }
 
@@ -186,7 +168,7 @@ static CH_WAITS uint64_t query_finds_the_entity(struct bed *t, const char *optio
 /* Leaves the server with the ready index in its cache, and without a builder. */
 static CH_WAITS void cache_the_index(struct bed *t)
 {
-    populate(t, "6", 3);
+    populate(t, 3);
     while (t->server->builds)
         pass(t, CH_S);
     query_finds_the_entity(t, "");

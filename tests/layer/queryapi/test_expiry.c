@@ -3,7 +3,6 @@
 #include "bed.h"
 #include "chassis/metrics.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "upkeep/upkeep.h"
 
 enum { HOUR = 3600, DAY = 24 * HOUR };
@@ -22,11 +21,10 @@ static CH_WAITS void expire(struct bed *t, const char *project)
              project);
 }
 
-static CH_WAITS void begin(struct bed *t, const char *level)
+static CH_WAITS void begin(struct bed *t)
 {
     bed_call(t, LIST_INDEXES, "{}");
     ((struct qry_config *)t->server->config)->statistics_every = 0; /* they are entities too */
-    ch_cell_level_learn(t->server->env, base_bytes_str(level));
 }
 
 struct entities {
@@ -75,7 +73,7 @@ static const char *troubles(struct bed *t)
 static CH_WAITS void keeps_up(struct bed *t, struct entities e)
 {
     t->store.plain_answers = true;
-    begin(t, "6");
+    begin(t);
     ((struct qry_config *)t->server->config)->ttl_every = 2 * CH_S;
     expire(t, "p");
     t->store.delay_us_max = 500000;
@@ -100,7 +98,7 @@ BED_TEST(expiry_keeps_up_without_an_index)
 BED_TEST(a_small_backlog_goes_in_small_commits_with_rests)
 {
     t->store.plain_answers = true;
-    begin(t, "6");
+    begin(t);
     expire(t, "p");
     PUT(1000, .expire_in_s = -DAY);
     uint64_t commits = t->server->commits->value;
@@ -115,7 +113,7 @@ BED_TEST(a_small_backlog_goes_in_small_commits_with_rests)
 /* Each entity has three rows, and a commit of 256 rows would queue behind loaders. */
 BED_TEST(a_late_backlog_goes_in_one_page_of_commits_that_pass_loaders)
 {
-    begin(t, "6");
+    begin(t);
     struct qry_config *config = (struct qry_config *)t->server->config;
     config->ttl_every = 0;
     expire(t, "p");
@@ -141,7 +139,7 @@ static void slow_down(struct bed *t)
 
 BED_TEST(databases_take_turns)
 {
-    begin(t, "6");
+    begin(t);
     PUT(1000);
     PUT(1, .project = "q");
     expire(t, "p");
@@ -155,7 +153,7 @@ BED_TEST(databases_take_turns)
 /* Each of them takes a commit of its own, so their one page takes minutes. */
 BED_TEST(large_entities_do_not_prolong_a_turn)
 {
-    begin(t, "6");
+    begin(t);
     for (int id = 1; id <= 30; id++)
         bed_call(t, COMMIT,
                  "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'A',"
@@ -175,7 +173,7 @@ BED_TEST(large_entities_do_not_prolong_a_turn)
 
 BED_TEST(a_locked_entity_is_left_to_the_next_pass)
 {
-    begin(t, "6");
+    begin(t);
     bed_call(
         t, bed_method(qry_database_update),
         "{'database':{'name':'projects/p/databases/(default)','concurrencyMode':'PESSIMISTIC'},"
@@ -197,7 +195,7 @@ BED_TEST(a_locked_entity_is_left_to_the_next_pass)
 /* The entities are read together with the definitions' version, which may be left unread. */
 BED_TEST(nothing_expires_by_a_policy_that_was_removed_during_the_scan)
 {
-    begin(t, "6");
+    begin(t);
     for (int i = 0; i < 40; i++) {
         const char *project = base_arena_printf(&t->arena, "p%d", i);
         const char *database = base_arena_printf(&t->arena, "%s/", project);
@@ -239,7 +237,7 @@ static CH_WAITS void is_reported_late_and_ends(struct bed *t)
 
 BED_TEST(a_backlog_counts_from_its_policy)
 {
-    begin(t, "6");
+    begin(t);
     PUT(4500);
     pass(t, HOUR);
     expire(t, "p");
@@ -248,7 +246,7 @@ BED_TEST(a_backlog_counts_from_its_policy)
 
 BED_TEST(a_backlog_counts_from_its_writes)
 {
-    begin(t, "6");
+    begin(t);
     expire(t, "p");
     pass(t, HOUR);
     PUT(4500, .expire_in_s = -DAY);
@@ -257,9 +255,9 @@ BED_TEST(a_backlog_counts_from_its_writes)
 
 /* ---- the walk. With a round every 5 s, there may be one every minute. ---- */
 
-static CH_WAITS void walk_once(struct bed *t, const char *level)
+static CH_WAITS void walk_once(struct bed *t)
 {
-    begin(t, level);
+    begin(t);
     ((struct qry_config *)t->server->config)->ttl_every = 5 * CH_S;
     PUT(200, .expire_in_s = DAY);
     PUT(1, 200, 600, .unindexed = true);
@@ -269,7 +267,7 @@ static CH_WAITS void walk_once(struct bed *t, const char *level)
 
 BED_TEST(no_entity_is_read_until_one_can_have_expired)
 {
-    walk_once(t, "6");
+    walk_once(t);
     uint64_t rows = t->store.bulk_rows;
     PUT(200, .expire_in_s = DAY);
     pass(t, 500);
@@ -283,7 +281,7 @@ BED_TEST(no_entity_is_read_until_one_can_have_expired)
 
 BED_TEST(a_write_that_its_server_never_listed_expires)
 {
-    walk_once(t, "6");
+    walk_once(t);
     pass(t, 600);
     PUT(1, .unindexed = true);
     qry_upkeep_free(t->server);
@@ -291,10 +289,16 @@ BED_TEST(a_write_that_its_server_never_listed_expires)
     cr_assert_eq(left(t, "p/"), 199u);
 }
 
-/* Servers of an earlier release list no writes. */
-BED_TEST(no_walk_is_left_out_during_an_upgrade)
+/* Below feature level 6 no server listed such writes, and the state had only its two times. */
+BED_TEST(no_walk_is_left_out_after_a_state_of_an_earlier_release)
 {
-    walk_once(t, "5");
+    walk_once(t);
+    struct txn_page rows = bed_rows(t, t->server->txn, "upkeep", "t", "u");
+    cr_assert(rows.count == 1 && rows.rows[0].value.data[16] == 'J');
+    const struct txn_write old = { .key.key = rows.rows[0].key,
+                                   .value = base_bytes(rows.rows[0].value.data, 16) };
+    OK(qry_write(t->server, "upkeep", (struct txn_commit){ .writes = &old, .write_count = 1 },
+                 CH_NEVER));
     PUT(1, .unindexed = true);
     qry_upkeep_free(t->server);
     pass(t, 70);

@@ -34,6 +34,7 @@
         cr_assert_str_eq(found, wanted, "%s: %s", query, found); \
     } while (0)
 
+/* Only this process hears of the level, and it forgets it at a restart. */
 static void level(struct ch_env *env, const char *level)
 {
     ch_cell_level_learn(env, base_bytes_str(level));
@@ -116,7 +117,6 @@ static CH_WAITS void stall_backfill(struct bed *t)
 
 BED_TEST(filters_orders_and_projections_tell_databases_apart)
 {
-    level(t->server->env, "8");
     put_all(t);
     cr_assert_eq(form_of(t, "p/"), QRY_FOREIGN_LONG);
     FINDS(TO_OWN, "", "a");
@@ -160,9 +160,8 @@ BED_TEST(array_transforms_tell_databases_apart)
 /* ---- the backfill ---- */
 
 /* Release 1.5.0 may share the cluster, and knows no other rows. */
-BED_TEST(below_level_8_rows_and_filters_have_the_short_form)
+BED_TEST_AT(7, below_level_8_rows_and_filters_have_the_short_form)
 {
-    level(t->server->env, "7");
     put_all(t);
     struct txn_page rows = bed_rows(t, t->server->txn, "p/", "P", "Q");
     for (size_t i = 0; i < rows.count; i++)
@@ -173,9 +172,8 @@ BED_TEST(below_level_8_rows_and_filters_have_the_short_form)
     assert_sound(t, "p/");
 }
 
-BED_TEST(a_filter_on_a_foreign_key_waits_for_the_backfill)
+BED_TEST_AT(7, a_filter_on_a_foreign_key_waits_for_the_backfill)
 {
-    level(t->server->env, "7");
     put_all(t);
     level(t->server->env, "8");
     const char *before = TEXT(",'readOptions':{'readTime':%s}",
@@ -189,9 +187,8 @@ BED_TEST(a_filter_on_a_foreign_key_waits_for_the_backfill)
     assert_sound(t, "p/");
 }
 
-BED_TEST(own_filters_and_writes_go_on_during_the_backfill)
+BED_TEST_AT(7, own_filters_and_writes_go_on_during_the_backfill)
 {
-    level(t->server->env, "7");
     put_all(t);
     stall_backfill(t);
     bed_fails(t, RUN_QUERY, BASE_DEADLINE_EXCEEDED, "keys of other databases", GQL, TO_D, "");
@@ -209,9 +206,8 @@ BED_TEST(own_filters_and_writes_go_on_during_the_backfill)
 }
 
 /* The entities "b" and "d" keep the short form, and "c" and "f" get the long one. */
-BED_TEST(queries_that_read_entities_lose_none_during_the_backfill)
+BED_TEST_AT(7, queries_that_read_entities_lose_none_during_the_backfill)
 {
-    level(t->server->env, "7");
     put_all(t);
     stall_backfill(t);
     put(t, "c", "'v':" OF_A(1) N(6));
@@ -224,11 +220,10 @@ BED_TEST(queries_that_read_entities_lose_none_during_the_backfill)
 }
 
 /* The first entity's key is too long for the long form. The backfill still converts the others. */
-BED_TEST(an_entity_that_cannot_be_indexed_fails_only_filters_on_foreign_keys)
+BED_TEST_AT(7, an_entity_that_cannot_be_indexed_fails_only_filters_on_foreign_keys)
 {
     const char *too_long = TEXT("'v':" KEY_VALUE(IN("%08192d", "", 1)), 0);
     const char *join = "* FROM L WHERE x = 1 AND y = 1 ORDER BY v";
-    level(t->server->env, "7");
     posts_begin(t, "{kind: L, properties: [{name: x}, {name: v}]}");
     put(t, "a", too_long);
     put(t, "b", "'v':" OWN(2));
@@ -248,7 +243,7 @@ BED_TEST(an_entity_that_cannot_be_indexed_fails_only_filters_on_foreign_keys)
     assert_sound(t, "p/");
 }
 
-BED_TEST(an_entity_can_be_deleted_although_no_commit_holds_its_rows_in_both_forms)
+BED_TEST_AT(7, an_entity_can_be_deleted_although_no_commit_holds_its_rows_in_both_forms)
 {
     enum { KEYS = 11000 };
     const char *name = TEXT("%01500d", 0);
@@ -257,7 +252,6 @@ BED_TEST(an_entity_can_be_deleted_although_no_commit_holds_its_rows_in_both_form
         base_buf_printf(
             &all, "%s{'keyValue':{'partitionId':{'projectId':'a'},'path':[{'kind':'F','id':%d}]}}",
             id > 1 ? "," : "", id);
-    level(t->server->env, "7");
     posts_begin(t, V_AND_N);
     put(t, name, TEXT("'v':" ARRAY("%s"), base_buf_keep_str(&t->arena, &all)));
     level(t->server->env, "8");
@@ -313,8 +307,6 @@ BED_TEST(a_clone_into_the_database_that_a_key_names_makes_it_an_own_key)
 {
     static const enum qry_action actions[] = { QRY_DO_RESUME, QRY_DO_FILL, QRY_DO_CREATE,
                                                QRY_DO_REPLACE };
-    level(t->server->env, "8");
-    level(t->env, "8");
     put_all(t);
     for (size_t i = 0; i < sizeof(actions) / sizeof(*actions); i++) {
         clone_into_d(t, actions[i]);
@@ -324,7 +316,6 @@ BED_TEST(a_clone_into_the_database_that_a_key_names_makes_it_an_own_key)
 
 BED_TEST(a_clone_of_the_api_does_so_too)
 {
-    level(t->server->env, "8");
     put_all(t);
     bed_call(t, bed_method(qry_database_clone),
              "{'parent':'projects/p','databaseId':'d','pitrSnapshot':"
@@ -334,9 +325,8 @@ BED_TEST(a_clone_of_the_api_does_so_too)
     check_and_delete_d(t);
 }
 
-BED_TEST(a_clone_finishes_the_backfill_of_its_source)
+BED_TEST_AT(7, a_clone_finishes_the_backfill_of_its_source)
 {
-    level(t->server->env, "7");
     level(t->env, "8");
     put_all(t);
     stall_backfill(t);
@@ -348,9 +338,8 @@ BED_TEST(a_clone_finishes_the_backfill_of_its_source)
     check_and_delete_d(t);
 }
 
-BED_TEST(an_old_backup_gets_its_backfill_without_a_query)
+BED_TEST_AT(7, an_old_backup_gets_its_backfill_without_a_query)
 {
-    level(t->server->env, "7");
     put_all(t);
     level(t->server->env, "8");
     level(t->env, "8");
@@ -360,15 +349,13 @@ BED_TEST(an_old_backup_gets_its_backfill_without_a_query)
     assert_sound(t, "p/old");
 }
 
-BED_TEST(a_restore_keeps_the_long_form_only_at_level_8)
+BED_TEST_AT(7, a_restore_keeps_the_long_form_only_at_level_8)
 {
     static const enum qry_action actions[] = { QRY_DO_FILL, QRY_DO_RESUME, QRY_DO_CREATE };
     level(t->server->env, "8");
     put_all(t);
     bed_restart(t);
     FINDS(TO_D, "", "b"); /* after it, the server runs */
-    level(t->server->env, "7");
-    level(t->env, "7");
     for (size_t i = 0; i < sizeof(actions) / sizeof(*actions); i++) {
         const char *database = TEXT("p/lower%zu", i);
         restore(t, database, actions[i]);

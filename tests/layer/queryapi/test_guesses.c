@@ -1,7 +1,6 @@
 /* A commit that guesses its old entities must answer exactly as one that reads them, whatever
  * another queryserver has done meanwhile. */
 #include "bed.h"
-#include "chassis/version.h"
 
 #define KEY "{'path':[{'kind':'A','id':'%d'}]}"
 #define COMMIT_OF(verb)                                                \
@@ -17,10 +16,9 @@ static CH_WAITS const qry_mutation_result *put(struct bed *t, int id, int value)
 /* The first server has written v = 1 to entity 1. */
 static CH_WAITS void begin(struct bed *t)
 {
-    struct ch_env *first = t->server->env;
     bed_second(t);
+    put(t, 1, 0); /* A database's first commit outdates the cached definitions. */
     put(t, 1, 1);
-    ch_cell_level_learn(first, BASE_BYTES_LIT("4"));
 }
 
 /* A value of 0 deletes entity 1. */
@@ -60,10 +58,10 @@ BED_TEST(a_refusal_brings_the_current_entity)
 {
     begin(t);
     elsewhere(t, 2);
-    uint64_t gets = t->store.entity_gets;
+    uint64_t gets = t->store.entity_gets, aborted = t->store.aborted;
     put(t, 1, 3);
     cr_assert_eq(t->store.entity_gets, gets);
-    cr_assert_eq(t->store.aborted, 1u);
+    cr_assert_eq(t->store.aborted - aborted, 1u);
     cr_assert_eq(indexed(t, 1) + indexed(t, 2), 0u);
     cr_assert_eq(indexed(t, 3), 1u);
 }
@@ -94,11 +92,14 @@ BED_TEST(existence_is_never_guessed)
 BED_TEST(a_guess_that_keeps_failing_is_rarely_tried)
 {
     begin(t);
+    uint64_t aborted = 0; /* of the first server's commits */
     for (int i = 1; i <= 100; i++) {
         elsewhere(t, 2 * i);
+        uint64_t before = t->store.aborted;
         put(t, 1, 2 * i + 1);
+        aborted += t->store.aborted - before;
     }
-    cr_assert(t->store.aborted >= 4 && t->store.aborted <= 12, "%d", (int)t->store.aborted);
+    cr_assert(aborted >= 4 && aborted <= 12, "%d", (int)aborted);
     for (int i = 0; i < 100; i++)
         put(t, 1, 1000 + i);
     uint64_t gets = t->store.entity_gets;

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "chassis/version.h"
 #include "names_double.h"
 
 #include "bed.h"
@@ -28,7 +27,6 @@ static struct {
 static CH_WAITS struct base_status start_with_few_ids(const struct ch_service_start *start,
                                                       void **self)
 {
-    ch_cell_level_learn(start->env, BASE_BYTES_LIT("8"));
     struct base_status status = qry_service.start(start, self);
     struct qry_server *server = *self;
     server->ids.bits = BITS;
@@ -114,10 +112,9 @@ BED_TEST(ids_stay_distinct_through_crashes_and_lost_answers)
 }
 
 /* Restarts the server, so that it has no lease, and returns its first id. */
-static CH_WAITS int64_t first_id(struct bed *t, const char *level)
+static CH_WAITS int64_t first_id(struct bed *t)
 {
     bed_restart(t);
-    ch_cell_level_learn(t->server->env, base_bytes_str(level));
     const Google__Datastore__V1__AllocateIdsResponse *reply = allocate(t, 1);
     cr_assert(reply);
     return reply->keys[0]->path[0]->id;
@@ -135,27 +132,28 @@ static CH_WAITS void put_back(struct bed *t, const struct txn_page *rows)
 
 BED_TEST(a_recovery_that_loses_leases_begins_another_sequence)
 {
-    first_id(t, "8");
+    first_id(t);
     struct txn_page early = bed_rows(t, t->server->txn, "ids", "", "");
-    int64_t lost = first_id(t, "8");
+    int64_t lost = first_id(t);
     put_back(t, &early);
-    cr_assert_eq(first_id(t, "8"), lost, "the stored counter does not decide the ids");
+    cr_assert_eq(first_id(t), lost, "the stored counter does not decide the ids");
 
     put_back(t, &early);
     names_double_publish(t->names, "/local/groups/recovered/shard-3", "4294967300", true);
-    cr_assert_neq(first_id(t, "8"), lost);
+    cr_assert_neq(first_id(t), lost);
 
     struct txn_page later = bed_rows(t, t->server->txn, "ids", "", "");
     uint64_t counter = base_get_le64(later.rows[0].value.data);
-    cr_assert_eq(first_id(t, "8"), qry_id_scatter(counter, QRY_ID_BITS), "it begins only once");
+    cr_assert_eq(first_id(t), qry_id_scatter(counter, QRY_ID_BITS), "it begins only once");
 }
 
-BED_TEST(a_block_costs_one_commit_which_full_disks_take)
+BED_TEST_AT(7, a_block_costs_one_commit_which_full_disks_take)
 {
-    first_id(t, "7");
+    first_id(t);
     cr_assert_eq(double_count(&t->store, "ids", BASE_BYTES_EMPTY), 0u);
     t->store.full = true;
-    first_id(t, "8");
+    names_double_level(t->names, "local", 8);
+    first_id(t);
     uint64_t commits = t->store.commits_done;
     cr_assert(allocate(t, QRY_ALLOCATE_KEYS_MAX));
     cr_assert_eq(t->store.commits_done, commits);

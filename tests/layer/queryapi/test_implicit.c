@@ -1,6 +1,5 @@
 /* Node's client asks for a new transaction in each batch of a transaction's first read, and commits
  * only the last one. The commit must still be checked against all batches. */
-#include "chassis/version.h"
 #include "numbers.h"
 #include "server/lifecycle.h"
 
@@ -30,7 +29,6 @@ static CH_WAITS void fill(struct bed *t, int entities)
                         i ? "," : "", i);
     bed_call(t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[%s]}",
              base_buf_keep_str(&t->arena, &mutations));
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("8"));
 }
 
 static CH_WAITS struct batch read_batch(struct bed *t, const char *mode, const char *cursor)
@@ -207,11 +205,9 @@ BED_TEST(a_parents_locks_do_not_block_its_child)
     put(t, "a0001", 2);
 }
 
-BED_TEST(below_level_8_a_cursor_is_one_that_older_servers_read)
+BED_TEST_AT(7, below_level_8_a_cursor_is_one_that_older_servers_read)
 {
     fill(t, ENTITIES);
-    bed_restart(t);
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("7"));
     const qry_run_query_reply *reply = bed_call(t, RUN_QUERY, QUERY, "", "");
     cr_assert(reply->batch->more_results == MORE(NOT_FINISHED));
     cr_assert_eq(reply->batch->end_cursor.data[0], 'C');

@@ -3,7 +3,7 @@
 #include "bed.h"
 #include "build/backfill.h"
 #include "chassis/fault.h"
-#include "chassis/version.h"
+#include "old_entities.h"
 #include "queryapi/checker.h"
 #include "queryapi/fill.h"
 
@@ -23,15 +23,15 @@
 #define REFUSES(query, options, text) \
     bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, text, GQL, query, options)
 
-static void level(struct bed *t, const char *level)
-{
-    ch_cell_level_learn(t->server->env, base_bytes_str(level));
-}
-
 /* Returns the index updates. */
 static CH_WAITS int put(struct bed *t, const char *name, const char *properties)
 {
     return ((qry_commit_reply *)bed_call(t, COMMIT, PUT, name, properties))->index_updates;
+}
+
+static CH_WAITS void put_old(struct bed *t, const char *name, const char *properties)
+{
+    old_entity_store(t, BELOW_LEVEL_6, bed_request(t, COMMIT, PUT, name, properties));
 }
 
 static CH_WAITS void erase(struct bed *t, const char *name)
@@ -118,7 +118,6 @@ static const char *many(struct bed *t, int count, bool keys)
 
 BED_TEST(an_inner_key_is_a_property_like_any_other)
 {
-    level(t, "6");
     cr_assert_eq(put(t, "a", "'v':" TO(2) N(1)), 3);
     put(t, "b", "'v':" ARRAY(TO(3) "," TO(1) "," TO(1)) N(2));
     put(t, "c", "'v':" TO(1) N(3));
@@ -151,7 +150,6 @@ BED_TEST(excluded_and_invalid_keys_have_no_rows)
         "{'excludeFromIndexes':true,'entityValue':{'key':{'path':[{'kind':'F','id':1}]},'"
         "properties':{'w':" TO(1) "}}}",
     };
-    level(t, "6");
     for (size_t i = 0; i < sizeof(values) / sizeof(*values); i++) {
         put(t, "a", TEXT("'v':%s,'w':" TO(1), values[i]));
         cr_assert_eq(rows(t, "P"), 1, "%s", values[i]);
@@ -160,7 +158,6 @@ BED_TEST(excluded_and_invalid_keys_have_no_rows)
 
 BED_TEST(the_first_query_of_a_new_database_works_in_every_kind_of_read)
 {
-    level(t, "6");
     FINDS(TO_1, "", "");
     cr_assert_eq(rows(t, ""), 0, "a query creates no database");
     put(t, "a", "'v':" TO(1));
@@ -173,8 +170,7 @@ BED_TEST(the_first_query_of_a_new_database_works_in_every_kind_of_read)
 
 static CH_WAITS void query_in_transaction(struct bed *t, bool conflict)
 {
-    put(t, "a", "'v':" TO(1));
-    level(t, "6");
+    put_old(t, "a", "'v':" TO(1));
     qry_lookup_reply *read =
         bed_call(t, LOOKUP, "{'keys':[" KEY "],'readOptions':{'newTransaction':{}}}", "a");
     const char *token = bed_base64(t, read->transaction);
@@ -201,16 +197,11 @@ BED_TEST(a_transaction_does_not_advance_past_a_write_of_what_it_has_read)
 
 BED_TEST(earlier_entities_get_their_rows_in_ready_indexes_too)
 {
-    level(t, "5");
     load_index(t, "n");
-    put(t, "a", "'v':" TO(1) N(1));
-    put(t, "b", "'v':" TO(1) N(2));
-    put(t, "c", "'v.__key__':{'integerValue':1},'v':" TO(1) N(3));
+    put_old(t, "a", "'v':" TO(1) N(1));
+    put_old(t, "b", "'v':" TO(1) N(2));
+    put_old(t, "c", "'v.__key__':{'integerValue':1},'v':" TO(1) N(3));
     cr_assert(rows(t, "P") == 4 && rows(t, "C") == 1 && repaired(t) == 0);
-    REFUSES(TO_1, "", "level 6");
-    REFUSES("SELECT * FROM K ORDER BY v.__key__", "", "level 6");
-    REFUSES("SELECT v.__key__ FROM K ORDER BY __key__", "", "level 6");
-    level(t, "6");
     put(t, "a", "'v':" TO(1) N(4));
     cr_assert_eq(repaired(t), 0);
     const char *before = as_of_now(t);
@@ -221,7 +212,7 @@ BED_TEST(earlier_entities_get_their_rows_in_ready_indexes_too)
     const char *after = as_of_now(t);
     load_index(t, "m");
 
-    bed_restart(t); /* this server has not heard of the level */
+    bed_restart(t);
     put(t, "d", "'v':" TO(1) N(5));
     lose_first_row(t, "C");
     lose_first_row(t, "C");
@@ -230,15 +221,14 @@ BED_TEST(earlier_entities_get_their_rows_in_ready_indexes_too)
     FINDS(TO_1_BY_N, after, "acb");
 }
 
-/* Statistics start it, and a server that has not heard of the level finishes it. */
+/* Statistics start it, and the next server finishes it. */
 BED_TEST(writes_and_checks_go_on_during_the_backfill)
 {
     enum { ENTITIES = 40 };
     int steps = 0;
     load_index(t, "n");
     for (int i = 0; i < ENTITIES; i++)
-        put(t, TEXT("%d", i), "'v':" ARRAY(TO(1) "," TO(2)) N(1));
-    level(t, "6");
+        put_old(t, TEXT("%d", i), "'v':" ARRAY(TO(1) "," TO(2)) N(1));
     t->store.looks_max = 1;
     t->store.scan_us = 100000;
     while (state(t, "p/") < 0) {
@@ -264,8 +254,7 @@ BED_TEST(the_backfill_pauses_for_a_new_index_and_keeps_its_place)
     t->store.plain_answers = true;
     enum { ENTITIES = 200 };
     for (int i = 0; i < ENTITIES; i++)
-        put(t, TEXT("%d", i), "'v':" TO(1));
-    level(t, "6");
+        put_old(t, TEXT("%d", i), "'v':" TO(1));
     ((struct qry_config *)t->server->config)->statistics_every = 0;
     OK(ch_fault_set(t->server->env, "queryapi.small_pages", "fail"));
     t->store.scan_us = 2000000;
@@ -284,8 +273,7 @@ BED_TEST(the_backfill_pauses_for_a_new_index_and_keeps_its_place)
 
 BED_TEST(a_query_that_joins_the_wait_does_not_overwrite_the_checkpoint)
 {
-    put(t, "a", "'v':" TO(1));
-    level(t, "6");
+    put_old(t, "a", "'v':" TO(1));
     ((struct qry_config *)t->server->config)->statistics_every = 0;
     OK(ch_fault_set(t->server->env, "queryapi.build", "fail"));
     struct txn_page notes[2];
@@ -301,7 +289,6 @@ BED_TEST(a_query_that_joins_the_wait_does_not_overwrite_the_checkpoint)
 
 BED_TEST(inner_keys_count_towards_no_limit)
 {
-    level(t, "6");
     load_index(t, "n");
     put(t, "a",
         TEXT("'w':%s,'v':%s" N(1), many(t, QRY_ENTRIES_MAX - 1, false),
@@ -316,7 +303,6 @@ BED_TEST(a_query_names_the_entity_whose_keys_have_no_rows)
     const char *name = TEXT("%01500d", 0), *element = TEXT("{'kind':'%s','name':'%s'}", name, name);
     const char *values[] = { TEXT(WITH("%s,%s"), element, element), many(t, 2080, true),
                              many(t, 3000, true) };
-    level(t, "6");
     put(t, "b", "'v':" TO(1));
     for (size_t i = 0; i < 3; i++) {
         put(t, "a",
@@ -335,8 +321,7 @@ BED_TEST(an_earlier_entity_that_explodes_in_a_ready_index_stays_writable)
 {
     const char *square = TEXT("'v':%s,'n':%s", many(t, 2000, true), many(t, 2000, false));
     load_index(t, "n");
-    put(t, "a", square);
-    level(t, "6");
+    put_old(t, "a", square);
     REFUSES(TO_1, "", "[K: \"a\"]");
     put(t, "a", TEXT("%s,'w':" TO(1), square));
     bed_fails(t, COMMIT, BASE_INVALID_ARGUMENT, "composite", PUT, "b", square);
@@ -348,7 +333,7 @@ BED_TEST(an_earlier_entity_that_explodes_in_a_ready_index_stays_writable)
 
 /* ---- fills ---- */
 
-/* Returns the state of the copy's backfill. The level is that of t->env. */
+/* Returns the state of the copy's backfill. */
 static CH_WAITS int copy(struct bed *t, const char *id, enum qry_action action)
 {
     struct qry_run run = { { t->env, t->server->txn }, .id = "1" };
@@ -362,15 +347,12 @@ static CH_WAITS int copy(struct bed *t, const char *id, enum qry_action action)
     return after;
 }
 
-BED_TEST(a_copy_needs_a_backfill_unless_it_is_complete_and_at_level_6)
+BED_TEST(a_copy_needs_a_backfill_unless_it_is_complete)
 {
     load_index(t, "n");
-    put(t, "a", "'v':" TO(1) N(1));
-    level(t, "6");
+    put_old(t, "a", "'v':" TO(1) N(1));
     cr_assert_eq(copy(t, "early", QRY_DO_FILL), -1);
     FINDS(TO_1, "", "a");
-    cr_assert_eq(copy(t, "lower", QRY_DO_FILL), -1);
-    ch_cell_level_learn(t->env, BASE_BYTES_LIT("6"));
     cr_assert_eq(copy(t, "filled", QRY_DO_FILL), QRY_INDEX_READY);
     cr_assert_eq(copy(t, "staged", QRY_DO_CREATE), QRY_INDEX_READY);
     cr_assert_eq(copy(t, "resumed", QRY_DO_RESUME), -1);
@@ -379,7 +361,6 @@ BED_TEST(a_copy_needs_a_backfill_unless_it_is_complete_and_at_level_6)
 /* Release 1.3.0 restores the database, and deletes an entity. */
 BED_TEST(the_backfill_deletes_stale_rows_and_skips_other_properties)
 {
-    level(t, "6");
     load_index(t, "w.__key__");
     put(t, "a", "'v':" TO(1) ",'w':" TO(1));
     put(t, "b", TEXT("'v':" TO(1) ",'w':" TO(1) ",'n':%s", many(t, 5000, false)));

@@ -83,7 +83,8 @@ BED_TEST(an_ordinary_page_takes_one_more_index_row_and_nothing_else)
     t->store.plain_answers = true;
     static const char *const orders[] = { "__key__", "__key__ DESC", "n", "n DESC" };
     posts_begin(t, "");
-    posts_put(t, 1, 40, "1");
+    posts_put(t, 1, 1, "1"); /* The first commit outdates the cached definitions. */
+    posts_put(t, 2, 40, "1");
     for (size_t i = 0; i < sizeof(orders) / sizeof(*orders); i++) {
         const char *gql = TEXT("* FROM Post ORDER BY %s LIMIT 9", orders[i]);
         struct answer page = posts_ask(t, gql, "");

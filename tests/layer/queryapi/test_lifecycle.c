@@ -1,7 +1,7 @@
 /* Databases are created, deleted, emptied and cloned. Nothing of a deleted database shows in its
  * successor, and only a client's write brings it back. */
 #include "bed.h"
-#include "chassis/version.h"
+#include "txlayer/ended.h"
 #include "google/firestore/admin/v1/firestore_admin.strata.h"
 #include "google/firestore/admin/v1/operation.pb-c.h"
 #include "server/lifecycle.h"
@@ -21,7 +21,6 @@ typedef Google__Firestore__Admin__V1__Database database;
 static struct qry_config *begin(struct bed *t)
 {
     struct qry_config *config = (struct qry_config *)t->server->config;
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
     config->statistics_every = config->collect_every = 0;
     config->allow_reset = true;
     return config;
@@ -53,9 +52,12 @@ static CH_WAITS size_t found(struct bed *t, const char *id, const char *gql)
     return ((qry_run_query_reply *)bed_call(t, RUN_QUERY, GQL, id, gql))->batch->n_entity_results;
 }
 
-static size_t stored(struct bed *t)
+/* The rows that the txservers would not drop, except the one that lists what they drop. */
+static CH_WAITS size_t stored(struct bed *t)
 {
-    return double_count(&t->store, "p/d", BASE_BYTES_EMPTY);
+    bed_drop_ended(t, "p/d");
+    return double_count(&t->store, "p/d", BASE_BYTES_EMPTY) -
+           double_count(&t->store, "p/d", txn_ended_key().key);
 }
 
 static CH_WAITS qry_operation *waited_for(struct bed *t, qry_operation *operation)
@@ -102,13 +104,6 @@ BED_TEST(a_database_is_created_protected_deleted_and_created_again)
     cr_assert_eq(((database *)CALL(qry_database_get, "{'name':'" D "'}"))->location_id.len, 0);
     CALL(qry_database_create, "{'parent':'projects/p','databaseId':'(default)'}");
     cr_assert_gt(double_count(&t->store, "p/", BASE_BYTES_LIT("M")), 0);
-}
-
-BED_TEST(below_the_feature_level_nothing_is_deleted)
-{
-    put(t, "", "A", 1, 1);
-    REFUSED(qry_database_delete, BASE_FAILED_PRECONDITION, "level 4", "{'name':'" D "'}");
-    cr_assert_eq(found(t, "d", "SELECT __key__"), 1);
 }
 
 /* The second server has cached the old definitions, and keeps the transaction. */
@@ -393,5 +388,5 @@ BED_TEST(kinds_and_namespaces_are_deleted_but_not_later_writes)
             CALL(qry_documents_delete,
                  "{'name':'" D "','collectionIds':['AB','B'],'namespaceIds':['']}"),
             3);
-    cr_assert_eq(stored(t), 4, "one entity and its three index rows");
+    cr_assert_eq(stored(t), 4 + BED_NEW_ROWS, "one entity and its three index rows");
 }

@@ -78,7 +78,7 @@ BED_TEST(a_wasteful_merge_shows_its_work_and_names_its_index)
     cost = cost_of(t, "", "SELECT __key__ " CHEAP);
     cr_assert_null(strstr(cost.explained, "recommended_index"));
     cr_assert(base_bytes_eq_str(ch_bytes_of(only_shape(t)->missing), STANZA));
-    cr_assert_eq(double_count(&t->store, "p/", BASE_BYTES_LIT("MX")), 0U, "none is made unasked");
+    cr_assert_eq(double_count(&t->store, "p/", BASE_BYTES_LIT("MX\0")), 0U, "none is made unasked");
 
     load(t, "indexes:\n" STANZA);
     has(cost_of(t, "", "SELECT __key__ " WASTEFUL).explained, "\"index_entries_scanned\":\"10\"");

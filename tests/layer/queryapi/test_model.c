@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "chassis/fault.h"
-#include "chassis/version.h"
+#include "names_double.h"
 #include "model_checks.h"
 #include "query/query.h"
 #include "seeds.h"
@@ -180,8 +180,7 @@ static CH_WAITS void check_query(struct model_checker *w)
      * of that one, and at seconds for each of them a batch would miss its deadline. */
     if (!deletes_indexes)
         check_interrupted(w);
-    if (ch_cell_level(w->t->server->env) >= 4)
-        model_check_changed_query(w);
+    model_check_changed_query(w);
     model_check_count(w);
     model_check_metadata(w);
     model_check_sums(w);
@@ -209,32 +208,35 @@ static CH_WAITS void check_nothing_is_left(struct model_checker *w)
 /* Raises the level to 8. The filter on a key of another database waits for the backfill. */
 static CH_WAITS void backfill_foreign_keys(struct model_checker *w)
 {
-    ch_cell_level_learn(w->t->server->env, BASE_BYTES_LIT("8"));
+    names_double_level(w->t->names, "local", 8);
+    (void)ch_sleep_until(w->t->env, ch_in(w->t->env, CH_S));
     bed_call(w->t, RUN_QUERY,
              "{'projectId':'%s','gqlQuery':{'allowLiterals':true,'queryString':"
              "'SELECT * FROM K WHERE p = KEY(DATABASE(\\u0027d\\u0027), Z, 2)'}}",
              w->project);
 }
 
+/* The seed BACKFILLED stores its entities at level 7. */
 BED_TEST(random_queries_agree_with_the_model)
 {
+    enum { BACKFILLED = 2 };
     struct model_checker *w = calloc(1, sizeof(*w));
     FOR_SEEDS (seed, 1, ROUNDS) {
+        if (seed == BACKFILLED) {
+            names_double_level(t->names, "local", 7);
+            bed_restart(t);
+        }
         start_over(w, t, seed, 77);
         model_use_inner_keys(seed % 2 == 0);
         model_use_foreign_keys(seed > 1);
-        if (seed > 1)
-            ch_cell_level_learn(t->server->env, base_bytes_str(seed == 2 ? "7" : "8"));
         for (; w->model.count < MODEL_ENTITIES; w->model.count++) {
             model_make_entity(&w->model, &w->model.entities[w->model.count], w->model.count + 1);
             store(w, w->model.count);
         }
         ((struct qry_config *)t->server->config)->statistics_every = 0; /* they would be left */
-        if (seed == 2)
+        if (seed == BACKFILLED)
             backfill_foreign_keys(w);
         for (int i = 0; i < QUERIES; i++) {
-            if (i == QUERIES / 4) /* the first seed begins with the cursors of 1.1.0 */
-                ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
             if (pick(w, 3) == 0) /* entities change under the indexes */
                 change_one(w);
             OK(ch_fault_set(t->server->env, "queryapi.small_pages", i % 2 ? "fail" : "off"));
@@ -264,7 +266,6 @@ BED_TEST(pages_are_the_same_with_random_indexes)
     struct model_checker *w = calloc(1, sizeof(*w));
     bed_call(t, LIST_INDEXES, "{}"); /* after it, the first server runs */
     struct qry_server *server = t->server;
-    ch_cell_level_learn(server->env, BASE_BYTES_LIT("4"));
     bed_second(t);
     FOR_SEEDS (seed, 1, CHANGING_ROUNDS) {
         start_over(w, t, seed, 83);

@@ -1,13 +1,14 @@
-/* A database that gets its first entity at feature level 6 has the index rows of users and of keys
- * inside entity values from the start, so it needs no backfill. No other database may be taken for
- * such a one, because its queries would miss entities. */
+/* A database that gets its first entity has the index rows of all extras (index/extras.h) from the
+ * start, so it needs no backfill. No other database may be taken for such a one, because its
+ * queries would miss entities. */
 #include "build/backfill.h"
-#include "chassis/version.h"
+#include "names_double.h"
+#include "old_entities.h"
 #include "posts.h"
 #include "queryapi/fill.h"
 #include "server/lifecycle.h"
 
-enum { ALL = QRY_USERS | QRY_INNER_KEYS };
+enum { ALL = QRY_USERS | QRY_INNER_KEYS | QRY_FOREIGN_KEYS };
 
 #define TARGET "{'path':[{'kind':'F','id':1}]}"
 #define USER                                                                  \
@@ -21,16 +22,17 @@ enum { ALL = QRY_USERS | QRY_INNER_KEYS };
     "{'query':{'kind':[{'name':'K'}],'filter':{'propertyFilter':{'property':{'name':'" name \
     "'},'op':'EQUAL','value':" value "}}}%s}"
 
-static void level(struct ch_env *env, const char *level)
-{
-    ch_cell_level_learn(env, base_bytes_str(level));
-}
+#define PUT_IN "{'databaseId':'%s','mode':'NON_TRANSACTIONAL','mutations':[" PUT "]}"
 
 /* `database` is the id of one in the project. */
 static CH_WAITS void put(struct bed *t, const char *database, int id)
 {
-    bed_call(t, COMMIT, "{'databaseId':'%s','mode':'NON_TRANSACTIONAL','mutations':[" PUT "]}",
-             database, id);
+    bed_call(t, COMMIT, PUT_IN, database, id);
+}
+
+static CH_WAITS void put_old(struct bed *t, enum old_extras extras, const char *database, int id)
+{
+    old_entity_store(t, extras, bed_request(t, COMMIT, PUT_IN, database, id));
 }
 
 static CH_WAITS void erase(struct bed *t, const char *database, int id)
@@ -73,7 +75,6 @@ static CH_WAITS const char *begin_with_a_read(struct bed *t, int id)
 
 BED_TEST(the_first_reads_in_the_past_of_a_large_database_need_no_backfill)
 {
-    level(t->server->env, "6");
     posts_begin(t, "{kind: Post, properties: [{name: odd}, {name: n}]}");
     posts_put(t, 1, 50, "");
     put(t, "", 1);
@@ -88,15 +89,19 @@ BED_TEST(the_first_reads_in_the_past_of_a_large_database_need_no_backfill)
     cr_assert_eq(t->store.commits_done, commits);
 }
 
+BED_TEST_AT(7, at_level_7_a_new_database_keeps_the_short_form_of_foreign_keys)
+{
+    put(t, "", 1);
+    cr_assert_eq(complete(t, ""), QRY_USERS | QRY_INNER_KEYS);
+}
+
 BED_TEST(a_database_with_earlier_rows_is_not_new_and_is_examined_once)
 {
     ((struct qry_config *)t->server->config)->statistics_every = 0;
-    level(t->server->env, "3");
-    put(t, "", 1);
+    put_old(t, BELOW_LEVEL_4, "", 1);
     plant(t, "stale", BASE_BYTES_LIT("P stale"));
     plant(t, "composite", BASE_BYTES_LIT("C stale"));
     plant(t, "restoring", QRY_MARK_ROW); /* as the command of 1.2.0 does before it writes */
-    level(t->server->env, "6");
     static const char *const databases[] = { "stale", "composite", "restoring", "" };
     for (size_t i = 0; i < sizeof(databases) / sizeof(*databases); i++) {
         put(t, databases[i], 2);
@@ -110,26 +115,21 @@ BED_TEST(a_database_with_earlier_rows_is_not_new_and_is_examined_once)
 
 BED_TEST(a_server_that_has_not_heard_of_the_level_keeps_a_new_database_complete)
 {
-    level(t->server->env, "6");
     put(t, "", 1);
+    names_double_level(t->names, "local", 7);
     bed_restart(t);
     put(t, "", 2);
+    cr_assert_eq(complete(t, ""), ALL);
     finds(t, READ_ONLY, 2);
 }
 
-/* The first server reads an empty database. The second, which indexes no extras yet, writes before
- * the first commits. */
+/* The first server reads an empty database. A server of 1.5.0 that has just started, and so indexes
+ * no extras, writes before the first commits. */
 BED_TEST(a_database_is_new_only_if_it_is_still_empty_at_the_commit)
 {
     struct base_status status;
-    level(t->server->env, "6");
     const char *transaction = begin_with_a_read(t, 1);
-    struct qry_server *first = t->server;
-    bed_second(t);
-    t->client = t->second;
-    put(t, "", 2);
-    t->client = t->first;
-    t->server = first;
+    put_old(t, BELOW_LEVEL_4, "", 2);
     bed_send(t, COMMIT,
              bed_request(t, COMMIT, "{'transaction':'%s','mutations':[" PUT "]}", transaction, 1),
              &status);
@@ -142,7 +142,6 @@ BED_TEST(a_database_is_new_only_if_it_is_still_empty_at_the_commit)
 BED_TEST(the_first_commit_aborts_no_open_transaction)
 {
     const char *transactions[4];
-    level(t->server->env, "6");
     for (int i = 0; i < 4; i++)
         transactions[i] = begin_with_a_read(t, i + 1);
     for (int i = 0; i < 4; i++)
@@ -155,16 +154,12 @@ BED_TEST(the_first_commit_aborts_no_open_transaction)
 BED_TEST(open_transactions_advance_past_the_first_commit_of_another_server)
 {
     const char *transactions[4];
-    level(t->server->env, "6");
     bed_rest(t, "PATCH", "/v1/projects/p/databases/(default)", "application/json",
              "updateMask=concurrencyMode", BASE_BYTES_LIT("{\"concurrencyMode\":\"PESSIMISTIC\"}"),
              200);
     for (int i = 0; i < 4; i++)
         transactions[i] = begin_with_a_read(t, i + 1);
     bed_second(t);
-    ch_sim_kill(t->node2); /* only a start gives its env */
-    level(ch_sim_start(t->node2, ch_service_main, &t->args2), "6");
-    (void)ch_sleep_until(t->env, ch_in(t->env, 20 * CH_MS));
     t->client = t->second;
     put(t, "", 9);
     cr_assert_eq(complete(t, ""), ALL);
@@ -178,16 +173,13 @@ BED_TEST(open_transactions_advance_past_the_first_commit_of_another_server)
 
 BED_TEST(a_commit_that_writes_nothing_creates_no_database)
 {
-    level(t->server->env, "6");
     erase(t, "", 1);
     cr_assert_eq(double_count(&t->store, "p/", BASE_BYTES_EMPTY), 0);
 }
 
 BED_TEST(a_database_is_new_again_after_its_deletion)
 {
-    level(t->server->env, "5");
-    put(t, "d", 1);
-    level(t->server->env, "6");
+    put_old(t, BELOW_LEVEL_6, "d", 1);
     for (int round = 0; round < 2; round++) {
         bed_call(t, bed_method(qry_database_delete), "{'name':'projects/p/databases/d'}");
         cr_assert_eq(complete(t, "d"), 0);
@@ -196,7 +188,6 @@ BED_TEST(a_database_is_new_again_after_its_deletion)
     }
 }
 
-/* The level is that of t->env. */
 static CH_WAITS void copy(struct bed *t, const char *from, const char *to, enum qry_action action)
 {
     struct qry_run run = { .cluster = { .env = t->env, .txn = t->server->txn }, .id = "1" };
@@ -213,13 +204,8 @@ BED_TEST(a_copy_is_as_complete_as_its_source_even_in_an_emptied_database)
 {
     static const enum qry_action actions[] = { QRY_DO_FILL, QRY_DO_RESUME, QRY_DO_CREATE,
                                                QRY_DO_REPLACE };
-    level(t->server->env, "3");
-    put(t, "old", 1);
-    level(t->server->env, "6");
+    put_old(t, BELOW_LEVEL_4, "old", 1);
     put(t, "new", 1);
-    copy(t, "new", "lower", QRY_DO_FILL);
-    cr_assert_eq(complete(t, "lower"), 0);
-    level(t->env, "6");
     copy(t, "new", "same", QRY_DO_FILL);
     cr_assert_eq(complete(t, "same"), ALL);
     for (size_t i = 0; i < sizeof(actions) / sizeof(*actions); i++) {

@@ -132,7 +132,7 @@ static CH_WAITS void delete_and_make_again(struct bed *t)
         requests(t, COMPOSITE, "213");
         t->client = t->second;
         bed_call(t, DELETE_INDEX, "{'id':'%llu'}", (unsigned long long)id);
-        while (double_count(&t->store, "p/", BASE_BYTES_LIT("MX")))
+        while (double_count(&t->store, "p/", BASE_BYTES_LIT("MX\0")))
             ch_sleep_until(t->env, ch_in(t->env, CH_S));
         if (round == 0) {
             t->client = t->first;

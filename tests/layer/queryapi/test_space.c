@@ -1,7 +1,6 @@
 /* On full disks, whatever frees space works, although it writes records of its own. Whatever needs
  * space says that there is none. */
 #include "bed.h"
-#include "chassis/version.h"
 #include "server/lifecycle.h"
 
 #define D "projects/p/databases/d"
@@ -32,7 +31,6 @@ static CH_WAITS void begin(struct bed *t)
                  "{'path':[{'kind':'A','id':'%d'}]},'properties':{'a':{'integerValue':'1'},"
                  "'b':{'timestampValue':'1971-01-01T00:00:00Z'}}}}]}",
                  id);
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
     struct qry_config *config = (struct qry_config *)t->server->config;
     config->statistics_every = 0;
     config->export_dir = "/exports";
@@ -55,6 +53,7 @@ static CH_WAITS void rows_go(struct bed *t, const char *prefix)
     for (int waited_s = 0; rows(t, prefix) > 0; waited_s++) {
         cr_assert_lt(waited_s, 600, "%zu rows stay", rows(t, prefix));
         (void)ch_sleep_until(t->env, ch_in(t->env, CH_S));
+        bed_drop_ended(t, "p/d");
     }
 }
 
@@ -82,7 +81,7 @@ BED_TEST(a_bulk_delete_is_cancelled_and_repeated)
     call_on(t, DELETE_OPERATION, first);
     cr_assert_gt(rows(t, "E"), 0);
     ends_with(t, BASE_OK, CALL(qry_documents_delete, BULK_DELETE));
-    cr_assert_eq(rows(t, ""), 0);
+    cr_assert_eq(rows(t, ""), BED_NEW_ROWS);
 }
 
 BED_TEST(a_protected_database_is_deleted)

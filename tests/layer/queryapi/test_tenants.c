@@ -3,7 +3,6 @@
 #include "bed.h"
 #include "build/build.h"
 #include "chassis/fault.h"
-#include "chassis/version.h"
 #include "request/kind_walk.h"
 #include "server/lifecycle.h"
 #include "server/transfers.h"
@@ -19,12 +18,11 @@ static CH_WAITS void pass(struct bed *t, int seconds)
     ch_sleep_until(t->env, ch_in(t->env, seconds * CH_S));
 }
 
-static CH_WAITS void begin(struct bed *t, const char *level)
+static CH_WAITS void begin(struct bed *t)
 {
     pass(t, 1);
     ((struct qry_config *)t->server->config)->statistics_every = 0;
     ((struct qry_config *)t->server->config)->export_dir = "/exports";
-    ch_cell_level_learn(t->server->env, base_bytes_str(level));
 }
 
 /* Entities with the ids from 1 on, which the namespaces from "t1000" on take in turn. */
@@ -110,7 +108,7 @@ static CH_WAITS void compare(struct bed *t, const char *properties,
 {
     uint64_t made[2];
     t->store.plain_answers = true;
-    begin(t, "6");
+    begin(t);
     for (int many = 0; many < 2; many++) {
         const char *project = many ? "many" : "one";
         for (char kind[] = "A"; kind[0] <= 'C'; kind[0]++)
@@ -149,7 +147,7 @@ BED_TEST(the_walk_of_expiry_covers_many_namespaces_at_once)
 
 BED_TEST(each_entity_of_a_page_has_the_policy_of_its_kind)
 {
-    begin(t, "6");
+    begin(t);
     for (char kind[] = "A"; kind[0] <= 'C'; kind[0]++)
         put(t, "p", kind, kind[0], 20, UNINDEXED);
     policy_set(t, "p", "C", 0);
@@ -161,7 +159,7 @@ BED_TEST(each_entity_of_a_page_has_the_policy_of_its_kind)
 
 BED_TEST(a_damaged_index_does_not_stop_expiry_in_later_namespaces)
 {
-    begin(t, "6");
+    begin(t);
     policy_set(t, "p", "B", 0);
     pass(t, 70); /* so no walk over the entities is due */
     put(t, "p", "A", 10, 10, "'damaged':{'nullValue':null}");
@@ -204,7 +202,7 @@ BED_TEST(random_walks_find_their_entities)
                                              BASE_BYTES_LIT("AB"), BASE_BYTES_LIT("B"),
                                              BASE_BYTES_LIT("C") };
     const struct base_bytes first = BASE_BYTES_LIT("t1000");
-    begin(t, "6");
+    begin(t);
     for (int round = 0; round < 10; round++) {
         const char *project = base_arena_printf(&t->arena, "p%d", round);
         int counts[KINDS], tenants[KINDS];
@@ -235,7 +233,7 @@ BED_TEST(a_walk_seeks_over_large_kinds_and_scans_a_dense_one)
 {
     struct base_bytes kind = BASE_BYTES_LIT("B");
     struct qry_kind_walk walk = { NULL, &kind, 1, .limit = QRY_KIND_PAGE_ROWS };
-    begin(t, "6");
+    begin(t);
     put(t, "p", "A", 4000, 4, "");
     put(t, "p", "B", 20, 4, "");
     put(t, "p", "C", 4000, 4, "");
@@ -262,7 +260,7 @@ static CH_WAITS size_t namespaces(struct bed *t, const char *rest)
 BED_TEST(namespaces_are_listed_in_pages_from_their_bound)
 {
     t->store.plain_answers = true;
-    begin(t, "6");
+    begin(t);
     put(t, "p", "__A", 3 * TENANTS, TENANTS, ""); /* not a reserved kind */
     t->store.scans = 0;
     cr_assert_eq(namespaces(t, ""), TENANTS);
@@ -288,7 +286,7 @@ static CH_WAITS const char *states(struct bed *t)
 
 BED_TEST(indexes_that_are_created_in_turn_share_a_walk)
 {
-    begin(t, "6");
+    begin(t);
     put(t, "p", "B", 4000, 1, PROPERTIES ",'w':{'nullValue':null}");
     t->store.scan_us = 100000;
     t->store.scanned = 0;
@@ -304,7 +302,7 @@ BED_TEST(indexes_that_are_created_in_turn_share_a_walk)
 BED_TEST(only_the_index_that_exceeds_a_limit_fails)
 {
     struct base_buf values = { 0 };
-    begin(t, "6");
+    begin(t);
     for (int i = 0; i < 150; i++)
         base_buf_printf(&values, "%s{'integerValue':'%d'}", i ? "," : "", i);
     const char *array = base_buf_keep_str(&t->arena, &values);
@@ -326,10 +324,27 @@ BED_TEST(only_the_index_that_exceeds_a_limit_fails)
     cr_assert_eq(count(t, "p", "C"), 2 * 301);
 }
 
-/* Returns whether the second index goes on from the checkpoint. The third is too late to join. */
-static CH_WAITS bool restart_a_shared_walk(struct bed *t, const char *level, const char *project)
+/* Below feature level 6 a checkpoint named only its first index (build/checkpoint.c). */
+static CH_WAITS void checkpoint_make_old(struct bed *t)
 {
-    begin(t, level);
+    enum { HEAD = 24, FURTHER_INDEX = 17 };
+    struct base_buf value = { 0 };
+    struct txn_page rows = bed_rows(t, t->server->txn, "builds", "a", "");
+    cr_assert_eq(rows.count, 1);
+    struct base_bytes stored = rows.rows[0].value;
+    cr_assert(stored.len > HEAD + FURTHER_INDEX && stored.data[HEAD] == 0);
+    base_buf_put(&value, stored.data, HEAD);
+    base_buf_put(&value, stored.data + HEAD + FURTHER_INDEX, stored.len - HEAD - FURTHER_INDEX);
+    const struct txn_write old = { .key.key = rows.rows[0].key,
+                                   .value = base_buf_keep(&t->arena, &value) };
+    OK(qry_write(t->server, "builds", (struct txn_commit){ .writes = &old, .write_count = 1 },
+                 CH_NEVER));
+}
+
+/* Returns whether the second index goes on from the checkpoint. The third is too late to join. */
+static CH_WAITS bool restart_a_shared_walk(struct bed *t, bool is_old, const char *project)
+{
+    begin(t);
     put(t, project, "B", 300, 1, PROPERTIES ",'w':{'nullValue':null}");
     t->store.scan_us = 400000;
     t->store.delay_us_max = 10; /* or the calls of a killed server would still succeed */
@@ -341,8 +356,10 @@ static CH_WAITS bool restart_a_shared_walk(struct bed *t, const char *level, con
     pass(t, 15);
     const struct qry_progress *progress = &t->server->builds->progress;
     cr_assert(progress->indexes.count == 2 && progress->entities > 100);
+    if (is_old)
+        checkpoint_make_old(t);
     bed_restart(t);
-    begin(t, level);
+    begin(t);
     while (!t->server->builds || t->server->builds->progress.entities == 0)
         ch_sleep_until(t->env, ch_in(t->env, 10 * CH_MS));
     bool shared = t->server->builds->progress.indexes.count == 2;
@@ -353,6 +370,6 @@ static CH_WAITS bool restart_a_shared_walk(struct bed *t, const char *level, con
 
 BED_TEST(a_checkpoint_holds_only_for_the_indexes_that_it_names)
 {
-    cr_assert(!restart_a_shared_walk(t, "5", "before"));
-    cr_assert(restart_a_shared_walk(t, "6", "after"));
+    cr_assert(!restart_a_shared_walk(t, true, "before"));
+    cr_assert(restart_a_shared_walk(t, false, "after"));
 }

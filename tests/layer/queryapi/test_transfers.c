@@ -4,7 +4,7 @@
 #include "chassis/version.h"
 #include "google/datastore/admin/v1/datastore_admin.pb-c.h"
 #include "google/longrunning/operations.pb-c.h"
-#include "names_double.h"
+#include "run/records.h"
 #include "transfer/entity_proto.h"
 #include "transfer/import_files.h"
 #include "transfer/wire.h"
@@ -271,27 +271,6 @@ BED_TEST(cancelled_above_another)
     import(t, "q", below, "");
 }
 
-/* The operation of a server that has died is reported as failed, not as running for ever. */
-BED_TEST(server_dies)
-{
-    switch_on(t);
-    put_some(t);
-    t->store.looks_max = 2;
-    t->store.scan_us = 1000000;
-    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
-    ch_sleep_until(t->env, ch_in(t->env, 7 * CH_S));
-    t->store.down = "down"; /* or the dying server records its failure in the double */
-    bed_restart(t);
-    ch_sleep_until(t->env, ch_in(t->env, 2 * CH_S));
-    t->store.down = NULL;
-    o = wait_for(t, o);
-    cr_assert(o->error && o->error->code == BASE_UNAVAILABLE, "%s", bed_json(t, o));
-    cr_assert(strstr(bed_json(t, o), "in another folder"), "%s", bed_json(t, o));
-    cr_assert(metadata_of(t, o)->common->state == STATE(FAILED));
-    switch_on(t);
-    bed_fails(t, IMPORT, BASE_FAILED_PRECONDITION, "interrupted", "{'inputUrl':'gs://b/x'}");
-}
-
 /* An export that fails says why, and leaves no files: when the disk is full, and when it has lost
  * the hold that lets it outlast the retention. */
 BED_TEST(failed_export)
@@ -352,20 +331,13 @@ BED_TEST(places)
               "{'name':'projects/p/operations/export-1'}");
 }
 
-/* ---- from feature level 4 on, exports are resumable ---- */
-
-/* A server follows the cell's level only up to its program's. */
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "4 test";
-}
+/* ---- resuming exports ---- */
 
 /* Makes exports slow, with many small files, on a store that keeps old states for seconds. */
 static CH_WAITS void make_resumable(struct bed *t)
 {
     switch_on(t);
     t->argv[4] = "--export-dir=/exports"; /* for restarts and the second server */
-    names_double_publish(t->names, "/local/settings/level", "4", true);
     put_some(t);
     t->server->export_file_bytes = 500;
     t->store.looks_max = 7;
@@ -478,8 +450,8 @@ BED_TEST(only_a_server_with_the_files_goes_on)
     cr_assert_eq(metadata_of(t, o)->progress_entities->work_completed, 60);
 }
 
-/* An outage of the store only delays an export. One that fails, is cancelled in a later attempt, or
- * has no server for an hour gives up its hold. */
+/* An outage of the store only delays an export. One that fails, or is cancelled in a later attempt,
+ * gives up its hold. */
 BED_TEST(a_resumable_export_ends)
 {
     make_resumable(t);
@@ -502,9 +474,88 @@ BED_TEST(a_resumable_export_ends)
     bed_call(t, CANCEL_OPERATION, "{'name':'%s'}", name_of(t, o));
     cr_assert_eq(wait_for(t, o)->error->code, BASE_CANCELLED);
     cr_assert_eq(contents_of(t, "x").len, 0);
+}
 
-    o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+/* Stops the server, and leaves the export as one that began at feature level 3 or 4. It has no
+ * 'A' row. At level 3 it has no checkpoint, and at 4 one without the fields of later levels. */
+static CH_WAITS void crash_at_level(struct bed *t, const operation *o, uint32_t level)
+{
+    char flag[64];
+    const struct txn_client_options options = { .target =
+                                                    strchr(double_flag(&t->store, flag), '=') + 1,
+                                                .generations = true };
+    struct txn_client *txn = txn_client_new(t->env, &options);
+    const char *id = strrchr(name_of(t, o), '/') + 1;
+    struct txn_write writes[] = {
+        { .key = qry_record_key(&t->arena, QRY_API_ROW, BASE_BYTES_LIT("p"), id) },
+        { .key = qry_record_key(&t->arena, QRY_ACTIVE_ROW, BASE_BYTES_LIT("p"), id),
+          .is_delete = true },
+    };
+    Strata__Queryapi__V1__ExportTrailer trailer = STRATA__QUERYAPI__V1__EXPORT_TRAILER__INIT;
+    struct base_buf value = { 0 };
+    struct txn_value stored;
+    struct qry_api_row row;
     ch_sim_crash(t->node);
+    OK(txn_get(txn, QRY_OPERATIONS, 0, &writes[0].key, 1, CH_NEVER, &t->arena, &stored, NULL));
+    OK(qry_api_row_read(&t->arena, stored.value, 0, 0, &row));
+    cr_assert(row.checkpoint);
+    trailer.checkpoint = row.checkpoint;
+    row.checkpoint->listed = row.checkpoint->array_meanings = false;
+    row.checkpoint->home = row.checkpoint->waits_for = ch_data_str("");
+    row.checkpoint->active_us = 0;
+    cr_assert_eq(ch_message_level(&trailer.base), 4);
+    base_buf_put_bytes(&value, ch_proto_bytes(&t->arena, &row.operation->base));
+    if (level == 4)
+        base_buf_put_bytes(&value, ch_proto_bytes(&t->arena, &trailer.base));
+    writes[0].value = base_buf_keep(&t->arena, &value);
+    const struct qry_database operations = {
+        .env = t->env, .txn = txn, .name = QRY_OPERATIONS, .deadline = CH_NEVER, .arena = &t->arena
+    };
+    OK(qry_database_write(operations, (struct txn_commit){ 0 }, writes, 2));
+    txn_client_free(txn);
+}
+
+/* No server can go on with it, so it is reported as failed, not as running for ever. */
+BED_TEST(an_export_of_level_3_fails_with_its_server)
+{
+    switch_on(t);
+    put_some(t);
+    t->store.looks_max = 2;
+    t->store.scan_us = 1000000;
+    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+    ch_sleep_until(t->env, ch_in(t->env, 7 * CH_S));
+    crash_at_level(t, o, 3);
+    ch_sim_start(t->node, ch_service_main, &t->args);
+    pass(t, 2 * CH_S);
+    o = wait_for(t, o);
+    cr_assert(o->error && o->error->code == BASE_UNAVAILABLE, "%s", bed_json(t, o));
+    cr_assert(strstr(bed_json(t, o), "in another folder"), "%s", bed_json(t, o));
+    cr_assert(metadata_of(t, o)->common->state == STATE(FAILED));
+    switch_on(t);
+    bed_fails(t, IMPORT, BASE_FAILED_PRECONDITION, "interrupted", "{'inputUrl':'gs://b/x'}");
+}
+
+BED_TEST(an_export_of_level_4_goes_on)
+{
+    make_resumable(t);
+    ends_well(t, wait_for(t, bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/calm/x'}")));
+    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/rough/x'}");
+    pass(t, 4 * CH_S);
+    crash_at_level(t, o, 4);
+    pass(t, 100 * CH_S);
+    ch_sim_start(t->node, ch_service_main, &t->args);
+    pass(t, 5 * CH_S);
+    ends_well(t, wait_for(t, o));
+    cr_assert(base_bytes_eq(contents_of(t, "calm"), contents_of(t, "rough")));
+    pass(t, 20 * CH_S);
+    cr_assert_eq(hold_count(t), 0);
+}
+
+BED_TEST(an_export_of_level_4_fails_after_an_hour_without_a_server)
+{
+    make_resumable(t);
+    operation *o = bed_call(t, EXPORT, "{'outputUrlPrefix':'gs://b/x'}");
+    crash_at_level(t, o, 4);
     pass(t, 3700 * CH_S);
     ch_sim_start(t->node, ch_service_main, &t->args);
     pass(t, 20 * CH_S);

@@ -4,7 +4,6 @@
  * entities, with QUERIES queries that lack an index. */
 #include "bed.h"
 #include "chassis/fault.h"
-#include "chassis/version.h"
 #include "model.h"
 #include "seeds.h"
 
@@ -219,13 +218,9 @@ BED_TEST(pages_are_the_same_with_and_without_indexes)
         t->store.seed = seed;
         model_use_inner_keys(seed % 2 == 0);
         model_use_foreign_keys(seed > 1);
-        if (seed > 1)
-            ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("8"));
         store_entities(w);
         ((struct qry_config *)t->server->config)->statistics_every = 0;
         for (int done = 0; done < QUERIES; done += check_query(w)) {
-            if (done == QUERIES / 4) /* the first seed begins with the cursors of 1.1.0 */
-                ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
             OK(ch_fault_set(t->server->env, "queryapi.small_pages", pick(w, 2) ? "fail" : "off"));
             base_arena_reset(&t->arena);
         }

@@ -285,6 +285,13 @@ static CH_WAITS const char *reset(struct bed *t, int code)
     return bed_rest(t, "POST", "/reset", "", "", BASE_BYTES_EMPTY, code);
 }
 
+/* Counts the rows of the current generation that begin with a letter. */
+static CH_WAITS size_t current(struct bed *t, const char *database, char letter)
+{
+    const char from[] = { letter, 0 }, to[] = { (char)(letter + 1), 0 };
+    return bed_rows(t, t->server->txn, database, from, to).count;
+}
+
 /* POST /reset empties all databases, with their index entries and statistics, if that is allowed.
  * Index definitions stay. */
 BED_TEST(reset_empties_everything)
@@ -299,19 +306,17 @@ BED_TEST(reset_empties_everything)
         ":{'key':{'path':[{'kind':'A','id':'1'}]}}}]}");
     count_again(t);
     cr_assert(strstr(reset(t, 403), "--allow-reset"));
-    cr_assert_gt(count(t, "E"), 1200u, "statistics too");
+    cr_assert_gt(current(t, "p/", 'E'), 1200u, "statistics too");
     config_of(t)->allow_reset = true;
-    t->store.writes_max = 50; /* a page is too much for one commit */
     reset(t, 200);
     for (const char *letter = "EKPC"; *letter; letter++) {
-        struct base_bytes prefix = base_bytes(letter, 1);
-        cr_assert_eq(double_count(&t->store, "p/", prefix), 0u, "%c", *letter);
-        cr_assert_eq(double_count(&t->store, "q/other", prefix), 0u, "%c", *letter);
+        cr_assert_eq(current(t, "p/", *letter), 0u, "%c", *letter);
+        cr_assert_eq(current(t, "q/other", *letter), 0u, "%c", *letter);
     }
     put(t, "", "x", "{'integerValue':'1'}");
-    cr_assert_eq(count(t, "C"), 1u);
+    cr_assert_eq(current(t, "p/", 'C'), 1u);
     reset(t, 200); /* again, at once */
-    cr_assert_eq(count(t, "E"), 0u);
+    cr_assert_eq(current(t, "p/", 'E'), 0u);
 }
 
 /* The server that is asked need not have heard of a database. */
@@ -321,7 +326,7 @@ BED_TEST(reset_empties_what_another_server_wrote)
     qry_upkeep_free(t->server); /* it forgets its own writes */
     config_of(t)->allow_reset = true;
     reset(t, 200);
-    cr_assert_eq(count(t, "E"), 0u);
+    cr_assert_eq(current(t, "p/", 'E'), 0u);
 }
 
 /* Tests for the Firestore emulator empty one database by this URL. The others must stay. */
@@ -343,10 +348,10 @@ BED_TEST(one_database_is_emptied)
     bed_rest(t, "POST", "/emulator/v1/projects/p:export", "", "", BASE_BYTES_EMPTY, 404);
     bed_rest(t, "DELETE", "/emulator/v1/projects/new/databases/(default)/documents", "", "",
              BASE_BYTES_EMPTY, 200);
-    cr_assert_gt(count(t, "E"), 0u);
+    cr_assert_gt(current(t, "p/", 'E'), 0u);
     bed_rest(t, "DELETE", url, "", "", BASE_BYTES_EMPTY, 200);
-    cr_assert_eq(count(t, "E"), 0u);
-    cr_assert_gt(double_count(&t->store, "p/other", BASE_BYTES_LIT("E")), 0u);
+    cr_assert_eq(current(t, "p/", 'E'), 0u);
+    cr_assert_gt(current(t, "p/other", 'E'), 0u);
 }
 
 /* Only an emulator lets clients name the files of its host. */

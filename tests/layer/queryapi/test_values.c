@@ -1,14 +1,19 @@
 /* Values with rules of their own: vectors, App Engine users, and keys that point at what a client
  * cannot write. */
-#include "bed.h"
-#include "chassis/version.h"
+#include "old_entities.h"
+
+#define PUT                                                                           \
+    "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'K'," \
+    "'name':'%s'}]},'properties':{'v':%s}}}]}"
 
 static CH_WAITS void put(struct bed *t, const char *name, const char *value)
 {
-    bed_call(t, COMMIT,
-             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'path':[{'kind':'K',"
-             "'name':'%s'}]},'properties':{'v':%s}}}]}",
-             name, value);
+    bed_call(t, COMMIT, PUT, name, value);
+}
+
+static CH_WAITS void put_old(struct bed *t, const char *name, const char *value)
+{
+    old_entity_store(t, BELOW_LEVEL_4, bed_request(t, COMMIT, PUT, name, value));
 }
 
 static CH_WAITS const qry_batch *run(struct bed *t, const char *query)
@@ -95,11 +100,6 @@ BED_TEST(a_lookup_takes_reserved_keys_and_none)
 #define ARRAY(values) "{'arrayValue':{'values':[" values "]}}"
 #define FIND_ANN "{'query':{'kind':[{'name':'K'}]," FILTER("EQUAL", USER("ann")) "}%s}"
 
-static void raise_level(struct bed *t)
-{
-    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("4"));
-}
-
 static size_t rows(struct bed *t, const char *letter)
 {
     return double_count(&t->store, "p/", base_bytes_str(letter));
@@ -116,7 +116,6 @@ static CH_WAITS void erase(struct bed *t, const char *names)
 
 BED_TEST(users_sort_between_points_and_keys)
 {
-    raise_level(t);
     put(t, "a", RESERVED);
     put(t, "b", USER("bob"));
     put(t, "c", USER_WITH("ann", "," TEXT("user_id", "1")));
@@ -133,22 +132,22 @@ BED_TEST(users_sort_between_points_and_keys)
               text);
 }
 
-/* Below level 4 the rows are those of 1.1.0, which may change or delete the entity next. */
+/* Below level 4 users had no index rows. */
 BED_TEST(a_filter_indexes_the_users_that_were_stored_before_the_level)
 {
     bed_call(t, LOAD_INDEXES, "{'yaml':'%s'}",
              bed_base64(t, ch_data_str("indexes:\n- kind: K\n  ancestor: yes\n  properties:\n"
                                        "  - name: v\n    direction: desc\n")));
-    put(t, "a", USER("ann"));
-    put(t, "b", ARRAY("{'integerValue':1}," USER("ann")));
-    put(t, "c", ARRAY(USER("ann")));
-    bed_call(t, COMMIT,
-             "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'partitionId':{"
-             "'namespaceId':'n'},'path':[{'kind':'L','id':1}]},'properties':{'v':%s}}}]}",
-             USER("ann"));
+    put_old(t, "a", USER("ann"));
+    put_old(t, "b", ARRAY("{'integerValue':1}," USER("ann")));
+    put_old(t, "c", ARRAY(USER("ann")));
+    old_entity_store(
+        t, BELOW_LEVEL_4,
+        bed_request(t, COMMIT,
+                    "{'mode':'NON_TRANSACTIONAL','mutations':[{'upsert':{'key':{'partitionId':{"
+                    "'namespaceId':'n'},'path':[{'kind':'L','id':1}]},'properties':{'v':%s}}}]}",
+                    USER("ann")));
     cr_assert(rows(t, "P") == 1 && rows(t, "C") == 1);
-    bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, "level 4", FIND_ANN, "");
-    raise_level(t);
     put(t, "c", USER("ann")); /* the same row as before, if there were one */
     cr_assert_str_eq(names(t, BY("DESCENDING")), "cb");
     const char *before = bed_json(t, run(t, "'limit':0")->read_time);
@@ -160,8 +159,7 @@ BED_TEST(a_filter_indexes_the_users_that_were_stored_before_the_level)
     cr_assert_str_eq(names(t, BY("DESCENDING")), "cba", "each entity once");
     cr_assert(rows(t, "P") == 5 && rows(t, "C") == 4);
 
-    bed_restart(t); /* this server has not heard of the level */
-    cr_assert_lt(ch_cell_level(t->server->env), 4u);
+    bed_restart(t);
     put(t, "d", USER("ann"));
     cr_assert_str_eq(names(t, FILTER("EQUAL", USER("ann"))), "abcd");
     erase(t, "abcd");
@@ -170,8 +168,7 @@ BED_TEST(a_filter_indexes_the_users_that_were_stored_before_the_level)
 
 BED_TEST(counting_statistics_indexes_stored_users)
 {
-    put(t, "a", USER("ann"));
-    raise_level(t);
+    put_old(t, "a", USER("ann"));
     for (int hours = 0; !*names(t, BY("ASCENDING")); hours++) {
         cr_assert_lt(hours, 10);
         ch_sleep_until(t->env, ch_in(t->env, 3600 * CH_S));
@@ -183,11 +180,10 @@ BED_TEST(an_entity_with_too_many_users_is_named_and_can_be_deleted)
     struct base_buf many = { 0 };
     for (int i = 0; i < QRY_ENTRIES_MAX; i++)
         base_buf_printf(&many, "{'integerValue':%d},", i);
-    put(t, "a",
-        base_arena_printf(&t->arena, ARRAY("%s%s"), base_buf_keep_str(&t->arena, &many),
-                          USER("ann")));
-    put(t, "b", USER("ann"));
-    raise_level(t);
+    put_old(t, "a",
+            base_arena_printf(&t->arena, ARRAY("%s%s"), base_buf_keep_str(&t->arena, &many),
+                              USER("ann")));
+    put_old(t, "b", USER("ann"));
     bed_fails(t, RUN_QUERY, BASE_FAILED_PRECONDITION, "[K: \"a\"]", FIND_ANN, "");
     erase(t, "a");
     cr_assert_str_eq(names(t, FILTER("EQUAL", USER("ann"))), "b");

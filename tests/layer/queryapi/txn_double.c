@@ -4,7 +4,6 @@
  * txn_double_reads.c has the gets and scans. */
 #include "txn_double_int.h"
 
-#include "chassis/version.h"
 #include "memory/locks.h"
 #include "txlayer/listing.h"
 
@@ -85,12 +84,6 @@ void txn_client_free(struct txn_client *client)
 struct txn__generations *txn__generations_of(struct txn_client *client)
 {
     return &client->generations;
-}
-
-struct base_status txn__zones_level_needed(struct txn_client *client, const char *database,
-                                           uint32_t level, ch_time deadline)
-{
-    return ch_level_needed(client->env, level, "a new generation");
 }
 
 /* ---- rows ---- */
@@ -481,14 +474,9 @@ struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, str
     return BASE_STATUS_OK;
 }
 
-bool txn_hold_lives(const struct txn_hold *hold)
-{
-    return ((const struct double_hold *)hold)->at != 0;
-}
-
 bool txn_hold_confirm(struct txn_hold *hold, ch_time deadline)
 {
-    return txn_hold_lives(hold);
+    return ((const struct double_hold *)hold)->at != 0;
 }
 
 void txn_hold_free(struct txn_hold *hold)

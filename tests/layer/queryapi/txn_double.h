@@ -40,7 +40,7 @@ struct double_store {
     const char *lost;       /* not NULL: scans of this database fail */
     const char *damaged;    /* not NULL: a scan fails if it finds a key that contains this */
     bool full;              /* the disks are full (invariant A4 of the txlayer) */
-    bool only_scans;        /* no further row comes along with a scan, as from version 1.1.0 */
+    bool only_scans;        /* no further row comes along with a scan */
     struct double_hold {
         char id[40], note[128];
         uint64_t at;       /* 0: the slot is free */

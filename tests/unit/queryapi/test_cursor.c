@@ -2,6 +2,7 @@
 #include "query/cursor.h"
 
 #include "entity/rows.h"
+#include "old_cursor.h"
 #include "sample.h"
 
 static struct qry_query make(const char *json)
@@ -13,7 +14,7 @@ static struct qry_query make(const char *json)
     return query;
 }
 
-static void check_round_trip_and_damage(uint32_t level)
+static void check_round_trip_and_damage(typeof(qry_cursor_encode) *encode)
 {
     struct qry_query query = make("{'kind':[{'name':'K'}],'order':[{'property':{'name':'a'}}]}");
     struct qry_query other = make("{'kind':[{'name':'K'}],'order':[{'property':{'name':'b'}}]}");
@@ -24,7 +25,7 @@ static void check_round_trip_and_damage(uint32_t level)
     qry_put_value(&rank, VALUE_OF("{'stringValue':'x'}"));
     qry_put_path(&rank, KEY_OF("{'path':[{'kind':'K','id':'1'}]}"));
     struct qry_cursor cursor = { QRY_AFTER, base_buf_bytes(&rank) };
-    struct base_bytes bytes = qry_cursor_encode(&query, &cursor, level, &arena);
+    struct base_bytes bytes = encode(&query, &cursor, &arena);
     cr_assert_eq(base_status_drop(qry_cursor_decode(&query, bytes, &arena, &back)), BASE_OK);
     cr_assert(back.side == QRY_AFTER && base_bytes_eq(back.rank, cursor.rank));
     cr_assert_eq(base_status_drop(qry_cursor_decode(&narrow, bytes, &arena, &back)), BASE_OK,
@@ -51,6 +52,6 @@ static void check_round_trip_and_damage(uint32_t level)
 
 Test(cursor, round_trip_and_damage)
 {
-    check_round_trip_and_damage(3);
-    check_round_trip_and_damage(4);
+    check_round_trip_and_damage(old_cursor_encode);
+    check_round_trip_and_damage(qry_cursor_encode);
 }

@@ -102,18 +102,6 @@ Test(entity_proto, meanings_of_arrays)
         }
 }
 
-/* Attempts of two versions at one export must cut their files at the same entities. */
-Test(entity_proto, below_level_5_an_array_has_no_meaning)
-{
-#define INNER(meaning)                                                                        \
-    ENTITY("{'properties':{'e':{'entityValue':{'properties':{'a':{'arrayValue':{'values':[{'" \
-           "blobValue':'eJw='}]}" meaning "}}}}}}")
-    struct base_buf old = { 0 };
-    qry_entity_proto_put_as(&old, INNER(",'meaning':22"), true);
-    cr_assert(base_bytes_eq(base_buf_keep(&arena, &old), written(INNER(""))));
-    cr_assert_gt(written(INNER(",'meaning':22")).len, written(INNER("")).len);
-}
-
 /* Bytes as App Engine writes them. */
 static const char app_engine[] =
     /* key: s~atlas, Country CH, City 5, in the namespace "old" */

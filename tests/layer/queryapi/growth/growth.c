@@ -6,7 +6,6 @@
 
 #include "chassis/version.h"
 #include "google/protobuf/wrappers.pb-c.h"
-#include "names_double.h"
 
 enum { FIRST = 100000, ROUNDS = 400, COMMIT_ROUNDS = 200, FLAT_FACTOR = 2, LINEAR_FACTOR = 12 };
 
@@ -27,11 +26,6 @@ static struct run {
     ProtobufCBinaryData cursor;
     struct cost filling, costs[REQUESTS_MAX];
 } * run;
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "6 test";
-}
 
 /* ---- requests and answers ---- */
 
@@ -196,7 +190,6 @@ static CH_WAITS void story(struct bed *t)
     const struct shape *shape = run->shape;
     t->store.plain_answers = true;
     t->argv[5] = "--statistics-every=0s";
-    names_double_publish(t->names, "/local/settings/level", "6", true);
     bed_restart(t);
     pass(t, CH_S);
     ((struct qry_config *)t->server->config)->unindexed_queries = shape->sorts;
@@ -246,7 +239,7 @@ void growth_check(const char *name, const struct shape *shape)
     struct run runs[2] = { { shape, ROUNDS }, { shape, 10 * ROUNDS } };
     for (int i = 0; i < 2; i++) {
         run = &runs[i];
-        bed_run(story);
+        bed_run(ch_program_level(), story);
     }
     run = NULL;
     bool bounded = is_bounded(name, "filling", LINEAR, runs[0].filling, runs[1].filling);
