@@ -22,10 +22,8 @@ typedef Strata__Backup__V1__S3Access bak_s3_access;
 
 /* ---- where backups are ---- */
 struct bak_store;
-/* Reads the AWS_ variables, but no profile (chassis/s3.h). */
-bak_s3_access *bak_s3_from_environment(struct base_arena *arena);
-/* The user's settings, as a cluster of this feature level can store them for its schedule. */
-struct base_status bak_s3_for_cluster(struct ch_env *env, uint32_t level, struct base_arena *arena,
+/* The user's settings, as a cluster can store them for its schedule. */
+struct base_status bak_s3_for_cluster(struct ch_env *env, struct base_arena *arena,
                                       bak_s3_access **access) CH_WAITS BASE_MUST_CHECK;
 /* `target` is a folder, which is made when missing, or "s3://BUCKET/PREFIX". The latter needs a
  * real env, and `s3`; NULL: the user's variables and profile. */
@@ -134,11 +132,6 @@ struct bak_restore {
     /* Called when all parts were found free, before anything is written. May be NULL. */
     struct base_status (*begins)(void *self) CH_WAITS_SLOT;
     void *self;
-    /* These may be NULL. The first two are those of struct qry_fill (queryapi/fill.h). */
-    struct base_status (*change)(void *self, const char *database, struct base_bytes key,
-                                 struct base_bytes *value, struct base_arena *arena);
-    bool (*comes_last)(struct base_bytes key);
-    void (*note)(void *self, const char *text); /* replaces options.note for resources (below) */
 };
 /* Writes a backup's parts into a cell. FAILED_PRECONDITION: one of them is there and not empty,
  * or bak_level_check fails; nothing was written. Until it has succeeded, backups leave them out,
@@ -147,7 +140,7 @@ struct bak_restore {
  * A table comes with its authorized views, policies and locality groups. If it keeps its ID, its
  * materialized views come too, and their fills may outlast the call. A whole restore also adds
  * Bigtable's instances, logical views, quotas, prices and usage records. The cell keeps those of
- * these *resources* that it has already, and `note` is told of each that differs or is
+ * these *resources* that it has already, and `options.note` is told of each that differs or is
  * refused. */
 struct base_status bak_restore(struct bak_store *store, const struct bak_cell *cell,
                                const char *name,

@@ -12,7 +12,6 @@
 enum {
     BAK_KEY_BYTES = 32,
     BAK_KEY_ID_DIGITS = 16,
-    BAK_KEY_LEVEL = 4, /* the feature level from which a cluster's backups may be encrypted */
 };
 
 struct bak_key {

@@ -135,10 +135,10 @@ static bool is_empty(const iam_policy *policy)
 
 /* ---- reading ---- */
 
-/* The parent was deleted meanwhile, or the server's version has no such resources. */
+/* The parent was deleted meanwhile. */
 static struct base_status unless_gone(struct base_status status)
 {
-    return base_status_unless(base_status_unless(status, BASE_NOT_FOUND), BASE_UNIMPLEMENTED);
+    return base_status_unless(status, BASE_NOT_FOUND);
 }
 
 static CH_WAITS struct base_status policy_read(struct bak__resources *r, struct base_bytes name,
@@ -324,11 +324,6 @@ static CH_WAITS struct base_status standard_write(struct bak__resources *r,
     if (resource->kind == BAK__KIND(INSTANCE))
         BASE_TRY(cluster_attach(r, next, (void *)request));
     struct base_status status = call(r, create, request, &reply);
-    if (view && view->strata_omits_nulls && !base_failed(status)) {
-        /* Servers before level 7 ignore that field, and the user must be told. */
-        BASE_TRY(standard_get(r, resource->kind, ch_bytes_of(resource->name), &reply));
-        return reply ? compare(reply, wanted) : BASE_STATUS_OK;
-    }
     ProtobufCBinaryData *query = member(wanted, "query");
     if (!query || !base_failed(status))
         return status;

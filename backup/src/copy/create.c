@@ -22,7 +22,6 @@
 #include "work.h"
 
 enum { CALL_S = 60 };
-enum { RECORDED_LEVEL = 7 }; /* the first feature level that a manifest records */
 enum { LONG_CHUNKS = 2 };  /* a span that has had so many since it was divided is worth dividing */
 enum { GAP_SEARCHES = 3 }; /* for one span; then its rest counts as unreadable */
 
@@ -391,15 +390,10 @@ static CH_WAITS struct base_status level_record(struct creating *c, struct base_
     struct base_status status =
         ch_name_get(c->cell->naming, base_arena_printf(arena, CH_LEVEL_NAME, c->cell->name),
                     ch_in(c->work.env, CALL_S * CH_S), arena, &entry);
-    if (base_failed(status)) /* a cluster of level 1 has no such name */
-        return base_status_wrap(base_status_unless(status, BASE_NOT_FOUND),
-                                "read the cluster's feature level");
-    uint32_t level = (uint32_t)strtoul(base_bytes_cstr(arena, entry.value), NULL, 10);
-    if (level < RECORDED_LEVEL)
-        return BASE_STATUS_OK;
-    manifest->level = level;
+    BASE_TRY(base_status_wrap(status, "read the cluster's feature level"));
+    manifest->level = ch_level_parse(entry.value);
     manifest->version = ch_data_str(ch_version());
-    return ch_level_known("the cluster", level, BASE_BYTES_EMPTY);
+    return ch_level_known("the cluster", manifest->level, BASE_BYTES_EMPTY);
 }
 
 static CH_WAITS struct base_status write_manifest(struct creating *c, struct base_arena *arena,

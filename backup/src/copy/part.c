@@ -65,7 +65,7 @@ static CH_WAITS struct base_status read_database(struct ch_env *env, const struc
                                   .arena = &pages[turn] };
         status = txn_scan_live(d.txn, d.name, timestamp, &scan, d.deadline, d.arena, &page);
         if (!base_failed(status))
-            status = qry_ended_ids_fail(d, &page, NULL);
+            status = qry_ended_ids_fail(d, &page);
         ch_background_rest(began, BAK__WORKERS);
         for (size_t i = 0; !base_failed(status) && wanted && i < page.count; i++)
             wanted = fn(self, page.rows[i].key, page.rows[i].value);
@@ -377,8 +377,6 @@ struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *ce
     Strata__Tablet__V1__CreateUnfinishedTableRequest marked =
         STRATA__TABLET__V1__CREATE_UNFINISHED_TABLE_REQUEST__INIT;
     struct base_arena arena = { 0 };
-    Google__Bigtable__Admin__V2__CreateTableRequest request =
-        GOOGLE__BIGTABLE__ADMIN__V2__CREATE_TABLE_REQUEST__INIT;
     void *reply;
     const char *name = base_bytes_cstr(&arena, ch_bytes_of(part->name)),
                *id = strrchr(name, '/') + 1;
@@ -388,17 +386,11 @@ struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *ce
             !tab_is_aggregate(schema.column_families[i]->value))
             schema.column_families[i]->value->value_type = NULL;
     schema.name = (ProtobufCBinaryData){ 0 };
-    marked.parent = request.parent =
-        ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));
-    marked.table_id = request.table_id = ch_data_str(id);
-    marked.table = request.table = &schema;
-    if (mark)
-        marked.mark = ch_data_str(mark);
-    else
-        schema.automated_backup_config_case = 0;
-    struct base_status status =
-        mark ? call_admin(env, cell, create_unfinished, &marked, &arena, &reply)
-             : call_admin(env, cell, ADMIN_METHOD(CREATE_TABLE), &request, &arena, &reply);
+    marked.parent = ch_data_of(base_bytes(name, (size_t)(id - name) - strlen("/tables/")));
+    marked.table_id = ch_data_str(id);
+    marked.table = &schema;
+    marked.mark = ch_data_str(mark);
+    struct base_status status = call_admin(env, cell, create_unfinished, &marked, &arena, &reply);
     if (status.code == BASE_ALREADY_EXISTS) /* its mark says whose it is */
         base_status_free(&status);
     base_arena_free(&arena);

@@ -34,12 +34,11 @@ struct base_status bak__table_describe(struct ch_env *env, const struct bak_cell
 /* Whether there is no such table. */
 struct base_status bak__table_is_free(struct ch_env *env, const struct bak_cell *cell,
                                       const bak_part *part, bool *free) CH_WAITS BASE_MUST_CHECK;
-/* Makes the table with this mark, unless it is there. The name has passed bak_part_check.
- * UNIMPLEMENTED: a server knows no marks. With a NULL `mark` the table gets no automated backup
- * policy, because such a server would back it up at once. */
+/* Makes the table with this mark, unless it is there. The name has passed bak_part_check. */
 struct base_status bak__table_make(struct ch_env *env, const struct bak_cell *cell,
                                    const bak_part *part, const char *mark) CH_WAITS BASE_MUST_CHECK;
-/* Gives the table the part's automated backup policy, unless it has one. */
+/* Gives the table the part's automated backup policy, unless it has one. A table lacks it if its
+ * restore began where 1.3.0 served. */
 struct base_status bak__table_add_policy(struct ch_env *env, const struct bak_cell *cell,
                                          const bak_part *part,
                                          struct base_arena *arena) CH_WAITS BASE_MUST_CHECK;

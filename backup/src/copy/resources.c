@@ -116,9 +116,7 @@ struct restoring {
 
 static void note(const struct restoring *w, const char *text)
 {
-    if (w->restore->note)
-        w->restore->note(w->restore->self, text);
-    else if (w->restore->options.note)
+    if (w->restore->options.note)
         w->restore->options.note(w->restore->options.self, text);
 }
 

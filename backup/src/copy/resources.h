@@ -25,7 +25,7 @@ struct bak__restored {
 };
 /* Restores those that `restore` asks for. `parts` are the parts that it writes, under their new
  * names; their tables exist. A resource that the cluster has otherwise, or refuses, is reported to
- * restore->note, and is no failure. Materialized views, and whatever may need them, are left for a
+ * options.note, and is no failure. Materialized views, and whatever may need them, are left for a
  * second call with `has_rows`. So no view can be read before it has all rows of its table. */
 struct base_status bak__resources_write(struct ch_env *env, const struct bak_cell *cell,
                                         const struct bak_restore *restore,

@@ -40,12 +40,7 @@ static enum qry_action action_of(const struct bak_restore *restore)
 static struct qry_fill fill_of(struct qry_run *run, const char *database,
                                const struct bak_restore *restore)
 {
-    return (struct qry_fill){ run,
-                              database,
-                              action_of(restore),
-                              .change = restore->change,
-                              .comes_last = restore->comes_last,
-                              .self = restore->self };
+    return (struct qry_fill){ .run = run, .database = database, .action = action_of(restore) };
 }
 
 static void work_init(struct bak__work *work, struct ch_env *env, const struct bak_cell *cell,

@@ -45,28 +45,16 @@ static struct base_status owner_check(const struct bak__table_fill *fill, struct
 
 /* ---- beginning ---- */
 
-/* Servers of version 1.3.0 know no marks, so the run writes the mark for them. */
-static CH_WAITS struct base_status create(struct bak__table_fill *fill, struct tab_marking m,
-                                          const char *text, struct tab_mark *mark)
-{
-    struct base_bytes name = ch_bytes_of(fill->part->name);
-    struct base_status status = bak__table_make(m.env, fill->cell, fill->part, text);
-    if (status.code == BASE_UNIMPLEMENTED) {
-        base_status_free(&status);
-        BASE_TRY(tab_mark_write(m, name, text, mark->version));
-        status = bak__table_make(m.env, fill->cell, fill->part, NULL);
-    }
-    BASE_TRY(status);
-    return tab_mark_read(m, name, mark);
-}
-
 static CH_WAITS struct base_status try_begin(struct bak__table_fill *fill, struct tab_marking m,
                                              struct tab_mark mark, const struct qry_page *page)
 {
     struct base_bytes name = ch_bytes_of(fill->part->name);
     struct qry_work work = fill->work;
-    if (!mark.table)
-        BASE_TRY(create(fill, m, qry_mark_of(m.arena, work, fill->run->id), &mark));
+    if (!mark.table) {
+        BASE_TRY(bak__table_make(m.env, fill->cell, fill->part,
+                                 qry_mark_of(m.arena, work, fill->run->id)));
+        BASE_TRY(tab_mark_read(m, name, &mark));
+    }
     work.what = tab_mark_for(m.arena, work.what, mark.table);
     fill->own.mark = qry_mark_of(&fill->run->arena, work, fill->run->id);
     fill->own.table = mark.table;
@@ -128,7 +116,6 @@ static CH_WAITS struct base_status try_finish(struct bak__table_fill *fill, stru
     if (fill->unmarks && mark.table == fill->own.table && !*mark.text)
         return BASE_STATUS_OK;
     BASE_TRY(owner_check(fill, mark));
-    BASE_TRY(qry_run_wanted(fill->run)); /* the cancel command of 1.3.0 fences no table */
     BASE_TRY(bak__table_add_policy(m.env, fill->cell, fill->part, m.arena));
     fill->unmarks = true;
     return tab_mark_write(m, ch_bytes_of(fill->part->name), NULL, mark.version);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "chassis/version.h"
 #include "cipher.h"
 
 #define UNFINISHED "unfinished"
@@ -143,16 +144,11 @@ static bak_s3_access *message_of(struct ch_s3_access found, struct base_arena *a
     return access;
 }
 
-bak_s3_access *bak_s3_from_environment(struct base_arena *arena)
-{
-    return message_of(ch_s3_access_from_environment(arena), arena);
-}
-
-struct base_status bak_s3_for_cluster(struct ch_env *env, uint32_t level, struct base_arena *arena,
+struct base_status bak_s3_for_cluster(struct ch_env *env, struct base_arena *arena,
                                       bak_s3_access **access)
 {
     struct ch_s3_access found;
-    BASE_TRY(ch_s3_access_for_cluster(env, level, arena, &found));
+    BASE_TRY(ch_s3_access_for_cluster(env, CH_LEVEL_FLOOR, arena, &found));
     *access = message_of(found, arena);
     return BASE_STATUS_OK;
 }

@@ -545,7 +545,7 @@ static CH_WAITS struct base_status run(struct backing *b, const struct verb *ver
     if (b->target && verb->run != create)
         BASE_TRY(check_folder(b));
     if (b->target)
-        BASE_TRY(cli_target_open(b->cli, args, b->target, verb->run == create, &b->store));
+        BASE_TRY(cli_target_open(b->cli, args, b->target, &b->store));
     if ((verb->run == verify || verb->run == restore) && !b->name)
         BASE_TRY(newest(b, verb));
     if (args->command->traits & CLI_CLUSTER)

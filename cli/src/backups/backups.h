@@ -15,12 +15,11 @@
 /* Leaves *rate as it is without --rate. */
 struct base_status cli_rate_take(const struct cli_args *args, uint64_t *rate) BASE_MUST_CHECK;
 
-/* *key is that of --key-file, in cli->arena, or NULL without the flag. `writes`: the key is for new
- * backups, so the cluster's feature level must allow it. */
-struct base_status cli_key_take(struct cli *cli, const struct cli_args *args, bool writes,
+/* *key is that of --key-file, in cli->arena, or NULL without the flag. */
+struct base_status cli_key_take(struct cli *cli, const struct cli_args *args,
                                 const struct bak_key **key) CH_WAITS BASE_MUST_CHECK;
 /* bak_target_open with that key. Prints its warning. */
 struct base_status cli_target_open(struct cli *cli, const struct cli_args *args, const char *target,
-                                   bool writes, struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
+                                   struct bak_store **store) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -24,12 +24,11 @@ static struct base_status key_read(const char *path, struct bak_key *key)
     return bak_key_parse(base_bytes(text, len < sizeof(text) ? len : 0), key);
 }
 
-struct base_status cli_key_take(struct cli *cli, const struct cli_args *args, bool writes,
+struct base_status cli_key_take(struct cli *cli, const struct cli_args *args,
                                 const struct bak_key **key)
 {
     const char *path = cli_text(args, "--key-file", NULL);
     struct bak_key *taken = BASE_NEW_ARRAY(&cli->arena, struct bak_key, 1);
-    struct cli_record record;
 
     *key = NULL;
     if (!path)
@@ -39,25 +38,16 @@ struct base_status cli_key_take(struct cli *cli, const struct cli_args *args, bo
                                 "--key-file takes the name of a file, not the key itself");
     BASE_TRY(base_status_wrap(key_read(path, taken), "--key-file \"%s\"", path));
     *key = taken;
-    if (!writes)
-        return BASE_STATUS_OK;
-    /* An older scheduler would ignore the key, and after a rollback no command could restore. */
-    BASE_TRY(cli_record_read(cli, &record));
-    if (record.level < BAK_KEY_LEVEL)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "encrypted backups need feature level %d; run `strata upgrade "
-                                "finish` first",
-                                BAK_KEY_LEVEL);
     return BASE_STATUS_OK;
 }
 
 struct base_status cli_target_open(struct cli *cli, const struct cli_args *args, const char *target,
-                                   bool writes, struct bak_store **store)
+                                   struct bak_store **store)
 {
     const struct bak_key *key;
     const char *warning;
 
-    BASE_TRY(cli_key_take(cli, args, writes, &key));
+    BASE_TRY(cli_key_take(cli, args, &key));
     BASE_TRY(bak_target_open(cli->env, target, NULL, key, &cli->arena, store, &warning));
     if (warning)
         fprintf(stderr, "strata: warning: %s\n", warning);

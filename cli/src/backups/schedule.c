@@ -122,8 +122,6 @@ static CH_WAITS struct base_status take_target(struct cli *cli, const char *targ
                                                bak_schedule *schedule)
 {
     struct bak_store *store;
-    struct cli_record record;
-    struct ch_s3_access wanted;
 
     schedule->target = ch_data_str(target);
     schedule->s3 = NULL;
@@ -133,12 +131,7 @@ static CH_WAITS struct base_status take_target(struct cli *cli, const char *targ
         return BAD(
             "\"%s\" is neither s3://BUCKET/PREFIX nor an absolute path on the cluster's machines",
             target);
-    BASE_TRY(cli_record_read(cli, &record));
-    BASE_TRY(bak_s3_for_cluster(cli->env, record.level, &cli->arena, &schedule->s3));
-    BASE_TRY(ch_s3_access_find(cli->env, &cli->arena, &wanted));
-    if (!schedule->s3->options && wanted.options)
-        fprintf(stderr, "AWS_CA_BUNDLE or ca_bundle is ignored until `strata upgrade finish`. Name "
-                        "the target again then.\n");
+    BASE_TRY(bak_s3_for_cluster(cli->env, &cli->arena, &schedule->s3));
     BASE_TRY(bak_store_open(cli->env, target, schedule->s3, &store)); /* checks without a request */
     bak_store_close(store);
     return BASE_STATUS_OK;
@@ -194,7 +187,7 @@ static CH_WAITS struct base_status take_key(struct cli *cli, const struct cli_ar
 {
     const struct bak_key *key;
 
-    BASE_TRY(cli_key_take(cli, args, true, &key));
+    BASE_TRY(cli_key_take(cli, args, &key));
     if (!key)
         return BASE_STATUS_OK;
     if (has_backups &&

@@ -1,7 +1,6 @@
 /* test_damage.c: a backup of damaged data has every row that a client can read, and says what is
  * damaged, so that no restore takes it for sound. Real tabletservers hold the data. */
 #include "backup/backup.h"
-#include "chassis/version.h"
 #include "placing/story.h"
 #include "server/server.h"
 #include "tablet/damage.h"
@@ -32,7 +31,6 @@ static int txserver_main(struct ch_env *node, void *arg)
                      TX_ADDRESS,          "--names=10.0.0.2:7000",
                      "--task=txserver/0", "--data-dir=/data",
                      "--cell=local",      "--cache-bytes=3KiB" };
-    ch_cell_level_learn(node, BASE_BYTES_LIT("4"));
     return ch_service_main(
         node, &(struct ch_service_args){ .def = &txn__service, .argc = 8, .argv = argv });
 }
@@ -106,7 +104,6 @@ static CH_WAITS const char *begin(void)
     txserver = ch_sim_node(cell->sim, "txserver", "10.0.9.1");
     names_double_publish(cell->names, "/local/txserver/0", TX_ADDRESS, true);
     ch_sim_start(txserver, txserver_main, NULL);
-    ch_cell_level_learn(env, BASE_BYTES_LIT("4"));
     bak_cell_open(&source, env, cell_naming(cell), "local");
     OK(bak_store_open(env, "/vault", NULL, &store));
     OK(txn_replace(source.txn, "p/b", &(struct txn_replacement){ 0 }, &(struct txn_commit){ 0 },

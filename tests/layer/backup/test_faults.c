@@ -10,6 +10,7 @@
 #include "chassis/version.h"
 #include "client/shards.h"
 #include "copy/part.h"
+#include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "memory/database.h"
 #include "queryapi/ended_ids.h"
@@ -32,23 +33,30 @@ static struct bak_store *store;
 
 /* ---- the cluster ---- */
 
-static struct base_status list_no_tables(void *self, struct ch_call *call, const void *request,
-                                         void **reply)
+/* `method` is the one that was called. */
+static struct base_status list_nothing(void *method, struct ch_call *call, const void *request,
+                                       void **reply)
 {
-    *reply = CH_MESSAGE(ch_call_arena(call), Google__Bigtable__Admin__V2__ListTablesResponse,
-                        google__bigtable__admin__v2__list_tables_response);
-    return BASE_STATUS_OK;
+    return ch_proto_decode(((const struct ch_method *)method)->reply, BASE_BYTES_EMPTY,
+                           ch_call_arena(call), (ProtobufCMessage **)reply);
 }
 
 static CH_WAITS struct ch_server *serve_admin(void)
 {
-    const struct ch_service *service = &google__bigtable__admin__v2__bigtable_table_admin__service;
+    const struct ch_method *tables =
+        google__bigtable__admin__v2__bigtable_table_admin__service.methods;
+    const struct ch_method *instances =
+        google__bigtable__admin__v2__bigtable_instance_admin__service.methods;
+    const struct ch_method *lists[] = {
+        &tables[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__LIST_TABLES],
+        &instances[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__LIST_INSTANCES],
+        &instances[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__LIST_LOGICAL_VIEWS],
+    };
     struct ch_server *server;
     OK(ch_server_new(env(), &(struct ch_server_options){ .address = "10.255.255.1:7200" },
                      &server));
-    ch_server_handle(
-        server, &service->methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__LIST_TABLES],
-        list_no_tables, NULL);
+    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++)
+        ch_server_handle(server, lists[i], list_nothing, (void *)lists[i]);
     OK(ch_server_start(server));
     names_double_publish(world->zones[0].names, "/local/tabletserver/0", ch_server_address(server),
                          true);
@@ -255,7 +263,6 @@ static void prefix_ended(void *arg)
 {
     CH_FIBER_ENTRY();
     bool done;
-    world_raise_level(world);
     write_row(SHOP, "Cx1", "ended");
     OK(txn_prefix_end(cell.txn, inner_name(SHOP), BASE_BYTES_LIT("Cx"), key_of("a"), 0, soon(),
                       &done));
@@ -265,23 +272,22 @@ static void prefix_ended(void *arg)
 
 Test(backup_faults, rows_that_wait_for_their_drop_are_left_out)
 {
-    world_stamp = CH_STAMP_MARK "6 test";
     tell(prefix_ended, 1);
 }
 
 /* ---- feature levels ---- */
 
-static CH_WAITS const bak_manifest *manifest_at_level(const char *level)
+static CH_WAITS uint32_t level_recorded_at(uint32_t level)
 {
     bak_manifest *manifest;
-    names_double_publish(world->zones[0].names, "/local/settings/level", level, true);
+    names_double_level(world->zones[0].names, "local", level);
     OK(bak_manifest_read(store, back_up(SHOP), &arena, &manifest));
-    return manifest;
+    return manifest->level;
 }
 
 static void level_rises(void *self, const struct bak_progress *progress)
 {
-    names_double_publish(world->zones[0].names, "/local/settings/level", "8", true);
+    names_double_level(world->zones[0].names, "local", ch_program_level() + 1);
 }
 
 static void levels_recorded(void *arg)
@@ -290,20 +296,20 @@ static void levels_recorded(void *arg)
     const char *name;
     char **names;
     size_t count;
-    cr_assert_lt(ch_message_level(&manifest_at_level("6")->base), 7);
-    cr_assert_eq(manifest_at_level("7")->level, 7);
-    FAILS_WITH(BASE_FAILED_PRECONDITION, "the cluster has feature level 8",
-               bak_create(store, &cell, &(struct bak_options){ SHOP, .tell = level_rises }, &arena,
-                          &name));
+    cr_assert_eq(level_recorded_at(CH_LEVEL_FLOOR), CH_LEVEL_FLOOR);
+    cr_assert_eq(level_recorded_at(ch_program_level()), ch_program_level());
+    FAILS_WITH(
+        BASE_FAILED_PRECONDITION,
+        base_arena_printf(&arena, "the cluster has feature level %u", ch_program_level() + 1),
+        bak_create(store, &cell, &(struct bak_options){ SHOP, .tell = level_rises }, &arena,
+                   &name));
     OK(bak_list(store, &arena, &names, &count));
     cr_assert_eq(count, 2);
 }
 
-/* Below level 7 the cluster may return to 1.4.0, which frees no chunks beside an unknown field. A
- * backup that an upgrade overtakes may lack the new kinds of data. */
-Test(backup_faults, a_backup_records_its_level_from_7_and_only_a_known_one)
+/* A backup that an upgrade overtakes may lack the new kinds of data. */
+Test(backup_faults, a_backup_records_its_level_and_only_a_known_one)
 {
-    world_stamp = CH_STAMP_MARK "7 test";
     tell(levels_recorded, 1);
 }
 
@@ -328,7 +334,6 @@ static void index_id_ended(void *arg)
     const struct txn_commit commit = { .writes = &write,
                                        .write_count = 1,
                                        .idempotency_id = base_bytes(id, sizeof(id)) };
-    world_raise_level(world);
     OK(txn_commit(client, inner_name(SHOP), &commit, soon(), &at));
     OK(txn_prefix_end(cell.txn, inner_name(SHOP), BASE_BYTES_LIT("C\0\0\0\0\0\0\0\1"), key_of("a"),
                       0, soon(), &done));
@@ -341,7 +346,6 @@ static void index_id_ended(void *arg)
 
 Test(backup_faults, an_index_whose_id_has_ended_is_restored_as_failed)
 {
-    world_stamp = CH_STAMP_MARK "6 test";
     tell(index_id_ended, 1);
 }
 
@@ -369,7 +373,6 @@ static void rows_lost(void *arg)
     CH_FIBER_ENTRY();
     const char *name = back_up(SHOP);
     struct bak_restore restore = { { SHOP, .tell = lose_rows }, COPY };
-    world_raise_level(world);
     FAILS_WITH(BASE_DATA_LOSS, "with --resume", bak_restore(store, &cell, name, &restore));
     OK(bak_restore(store, &cell, name, &(struct bak_restore){ { SHOP }, COPY, .resume = true }));
     cr_assert(read_row(COPY, "a").found);
@@ -542,7 +545,6 @@ static ch_time after_move;
 static void owner_lost(void *arg)
 {
     CH_FIBER_ENTRY();
-    world_raise_level(world);
     OK(txn_move(client, inner_name(USERS), base_bytes_str("f"), BASE_BYTES_EMPTY, 2, soon()));
     rest(after_move);
     lose_shard_2();
@@ -754,45 +756,4 @@ static void target_full(void *arg)
 Test(backup_faults, a_full_target_keeps_no_stray_chunks_and_is_freed_by_expiry)
 {
     tell(target_full, 1);
-}
-
-/* ---- the caller's hooks ---- */
-
-static struct base_status name_destination(void *text, const char *database, struct base_bytes key,
-                                           struct base_bytes *value, struct base_arena *scratch)
-{
-    *value = base_bytes_str(base_arena_printf(scratch, "%s %s", (char *)text, database));
-    return BASE_STATUS_OK;
-}
-
-static bool is_a(struct base_bytes key)
-{
-    return base_bytes_eq_str(key, "a");
-}
-
-static void hooks_change_and_order_rows(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct bak_restore restore = { .options.database = SHOP,
-                                   .as = COPY,
-                                   .change = name_destination,
-                                   .comes_last = is_a,
-                                   .self = "in" };
-    write_row(SHOP, "b", "before");
-    OK(bak_restore(store, &cell, back_up(SHOP), &restore));
-    restore.as = COPY "2";
-    restore.options.at = read_row(SHOP, "b").timestamp;
-    OK(bak_clone(env(), &cell, &restore));
-    for (int i = 0; i < 2; i++) {
-        struct txn_value a = read_row(i ? COPY "2" : COPY, "a"),
-                         b = read_row(i ? COPY "2" : COPY, "b");
-        cr_assert(base_bytes_eq_str(a.value, i ? "in " COPY "2" : "in " COPY));
-        cr_assert(base_bytes_eq(a.value, b.value));
-        cr_assert_gt(a.timestamp, b.timestamp);
-    }
-}
-
-Test(backup_faults, hooks_change_and_order_the_rows_of_a_restore_and_a_clone)
-{
-    tell(hooks_change_and_order_rows, 3);
 }

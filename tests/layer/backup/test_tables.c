@@ -2,8 +2,6 @@
  * A backup yields to the table's clients. */
 #include "backup/backup.h"
 #include "chassis/usage.h"
-#include "chassis/version.h"
-#include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "placing/story.h"
 
@@ -73,56 +71,6 @@ static CH_WAITS void fenced(void)
 Test(backup_tables, resuming_abandoning_and_deleting_fence_a_restore)
 {
     story_run_on(1, fenced, 1, NULL, NULL);
-}
-
-static CH_WAITS void view_call(size_t index, const char *json)
-{
-    const struct ch_method *method =
-        &google__bigtable__admin__v2__bigtable_instance_admin__service.methods[index];
-    OK(ask_master(method, request_of(method, json), NULL));
-}
-
-static void note_keep(void *self, const char *text)
-{
-    base_buf_printf(self, "%s\n", text);
-}
-
-static CH_WAITS void below_level_6(void)
-{
-    struct base_buf notes = { 0 };
-    const struct bak_restore restore = {
-        { .table = CELL_TABLE, .note = note_keep, .self = &notes }
-    };
-    bak_cell_open(&source, env, cell_naming(cell), "local");
-    OK(bak_store_open(env, "/vault", NULL, &store));
-    write_rows(0, STORED);
-    ch_cell_level_learn(cell->masters[0].env, BASE_BYTES_LIT("6"));
-    view_call(GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__CREATE_MATERIALIZED_VIEW,
-              "{'parent':'projects/p/instances/i','materializedViewId':'v','materializedView':"
-              "{'query':'SELECT _key AS k FROM t ORDER BY k'}}");
-    OK(bak_create(store, &source, &restore.options, &arena, &backup));
-    view_call(GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__DELETE_MATERIALIZED_VIEW,
-              "{'name':'projects/p/instances/i/materializedViews/v'}");
-    table_delete();
-    cell->level = "5";
-    ch_sim_kill(cell->masters[0].node);
-    pass_time(30 * CH_S);
-    cell_start(&cell->masters[0]);
-    pass_time(30 * CH_S);
-    OK(bak_restore(store, &source, backup, &restore));
-    check_rows();
-    const char *text = base_buf_keep_str(&arena, &notes);
-    cr_assert(strstr(text, "ORDER BY k") && strstr(text, "needs feature level 6"), "%s", text);
-    OK(bak_create(store, &source, &restore.options, &arena, &backup));
-    cr_assert(!bak_is_partial(backup));
-    bak_store_close(store);
-    bak_cell_close(&source);
-    ch_naming_free(source.naming);
-}
-
-Test(backup_tables, a_cluster_without_materialized_views_gets_the_rows_and_a_warning)
-{
-    story_run_on(1, below_level_6, 1, NULL, NULL);
 }
 
 static bool take_any(void *self, const struct tab_row *row)

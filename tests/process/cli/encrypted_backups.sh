@@ -107,12 +107,4 @@ shows whole backup verify "$vault" "${key[@]}"
 truncate -s -1 "$vault"/encrypted-v1/chunks/*/*
 refuses 'fails authentication' backup restore "$vault" --database $database --replace --yes "${key[@]}"
 restored planted-database
-
-# Until an upgrade is finished, an older scheduler may run, and it would ignore the key.
-"$strata" down --kill >/dev/null
-export STRATA_DIR=$dir/level3
-"$(dirname "$0")/../../support/other-version" "$(dirname "$strata")/.." "$dir/old" 1.1.0 --level 3
-strata=$dir/old/bin/strata up
-refuses 'need feature level 4' backup schedule "$dir/never" "${key[@]}"
-refuses 'need feature level 4' backup create "$dir/never" "${key[@]}"
 exit "$failed"

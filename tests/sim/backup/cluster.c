@@ -1,4 +1,5 @@
 /* cluster.c: the queryservers, beside the txserver of world.h. */
+#include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "request/server.h"
 #include "simulation.h"
@@ -13,23 +14,29 @@ enum { AWAY_S = 25 }; /* long enough for another server to adopt its operations 
 static struct ch_server *table_admin;
 static struct ch_gate supervisor;
 
-static struct base_status list_no_tables(void *self, struct ch_call *call, const void *request,
-                                         void **reply)
+/* `method` is the one that was called. */
+static struct base_status list_nothing(void *method, struct ch_call *call, const void *request,
+                                       void **reply)
 {
-    *reply = CH_MESSAGE(ch_call_arena(call), Google__Bigtable__Admin__V2__ListTablesResponse,
-                        google__bigtable__admin__v2__list_tables_response);
-    return BASE_STATUS_OK;
+    return ch_proto_decode(((const struct ch_method *)method)->reply, BASE_BYTES_EMPTY,
+                           ch_call_arena(call), (ProtobufCMessage **)reply);
 }
 
 static CH_WAITS void table_admin_start(void)
 {
-    const struct ch_service *service = &google__bigtable__admin__v2__bigtable_table_admin__service;
+    const struct ch_method *tables =
+        google__bigtable__admin__v2__bigtable_table_admin__service.methods;
+    const struct ch_method *instances =
+        google__bigtable__admin__v2__bigtable_instance_admin__service.methods;
+    const struct ch_method *lists[] = {
+        &tables[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__LIST_TABLES],
+        &instances[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__LIST_INSTANCES],
+        &instances[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_INSTANCE_ADMIN__LIST_LOGICAL_VIEWS],
+    };
     const struct ch_server_options options = { .address = "10.255.255.1:7200" };
     OK(ch_server_new(env(), &options, &table_admin));
-    ch_server_handle(
-        table_admin,
-        &service->methods[GOOGLE__BIGTABLE__ADMIN__V2__BIGTABLE_TABLE_ADMIN__LIST_TABLES],
-        list_no_tables, NULL);
+    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++)
+        ch_server_handle(table_admin, lists[i], list_nothing, (void *)lists[i]);
     OK(ch_server_start(table_admin));
     names_double_publish(world->zones[0].names, "/local/tabletserver/0", options.address, true);
 }
@@ -161,7 +168,6 @@ struct base_status server_call(struct host *host, const char *method, const char
 void cluster_start(void)
 {
     table_admin_start();
-    world_raise_level(world);
     for (int i = 0; i <= HOSTS; i++) {
         const char *address = TEXT("10.0.1.%d", i + 1);
         hosts[i] = (struct host){ ch_sim_node(world->sim, TEXT("command %d", i), address),

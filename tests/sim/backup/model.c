@@ -286,7 +286,7 @@ static void client_write(struct job *job, int d, const struct effect *e)
     DEMAND(!job->accepted || job->accepted->generation >= s->generation,
            "an operation writes to the successor of its database");
     DEMAND(job->kind != API_CLONE, "a clone writes after its database has appeared");
-    DEMAND(job->kind < API_CLONE || !adopts || !(job->cancelled || job->ended),
+    DEMAND(job->kind < API_CLONE || !(job->cancelled || job->ended),
            "an operation commits after it was cancelled or has ended");
     s->fill.met_clients = s->fill.unfinished;
     for (int k = 0; k < KEYS && job->kind == IMPORT && job->harmed; k++)

@@ -155,7 +155,7 @@ static bool has_lost_a_side(const struct job *job)
 
 static void failure_check(const struct job *job)
 {
-    if (adopts && job->kind >= API_CLONE && job->name) {
+    if (job->kind >= API_CLONE && job->name) {
         DEMAND(job->doomed || has_lost_a_side(job), "job %d was not cancelled, and fails: %s",
                job->number, job->status.text);
         DEMAND(model[job->database]->stager != job, "a failed clone leaves its staged rows");

@@ -118,7 +118,6 @@ struct host {
 };
 
 /* ---- test_operations.c ---- */
-extern bool adopts;             /* the feature level is 6, and not 5 */
 extern struct base_arena arena; /* until the seed ends */
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)
 uint64_t below(uint64_t limit);

@@ -5,6 +5,6 @@ if(TARGET backup_core AND TARGET tablet_core)
   strata_test(sim_table_operations SOURCES ${sources} DEPS backup_core tablet_story tablet_cell tablet_blk_double
     PRIVATE_OF tablet LABEL sim TIMEOUT 600 SEEDED every_whole_copy_has_all_rows)
   if(TARGET sim_table_operations)
-    target_link_options(sim_table_operations PRIVATE LINKER:--wrap=bak__ends_chunk LINKER:--wrap=ch_client_call)
+    target_link_options(sim_table_operations PRIVATE LINKER:--wrap=bak__ends_chunk LINKER:--wrap=qry_heartbeat_fiber)
   endif()
 endif()

@@ -6,14 +6,12 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "chassis/version.h"
 #include "seeds.h"
 #include "simulation.h"
 #include "swarm.h"
 
 enum { SEEDS = 80 };
 
-bool adopts;
 struct base_arena arena;
 static struct base_buf story;
 static uint64_t current_seed, trace;
@@ -74,8 +72,6 @@ static void seed_run(uint64_t seed)
                                   "--log-level=error",
                                   NULL };
     current_seed = seed;
-    adopts = seed % 8 != 0;
-    world_stamp = adopts ? CH_STAMP_MARK "6 test" : CH_STAMP_MARK "5 test";
     run_seed(simulate, seed, 1, flags);
     if (getenv("STRATA_VERBOSE"))
         fprintf(stderr, "%.*s", BASE_FMT(base_buf_bytes(&story)));

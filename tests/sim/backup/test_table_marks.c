@@ -14,18 +14,15 @@ static struct bak_store *store;
 static const char *backup;
 static struct ch_gate slow;
 static enum base_code outcome;
-static bool old_servers;
 static void (*scene)(void);
 
-__typeof__(ch_client_call) real_call __asm__("__real_ch_client_call");
-__typeof__(ch_client_call) tap_call __asm__("__wrap_ch_client_call");
-struct base_status tap_call(struct ch_client *to, const struct ch_method *method,
-                            const void *request, struct ch_call_options *options,
-                            struct base_arena *memory, void **reply)
+/* This cell has no txserver, so each look at a run's record would wait until its deadline. */
+void keep_no_record(void *arg) __asm__("__wrap_qry_heartbeat_fiber");
+void keep_no_record(void *arg)
 {
-    if (old_servers && method == MASTER(CREATE_UNFINISHED_TABLE))
-        return base_status_make(BASE_UNIMPLEMENTED, "no such method");
-    return real_call(to, method, request, options, memory, reply);
+    struct qry_run *run = arg;
+    run->has_record = false;
+    ch_done_set(&run->recorded);
 }
 
 static struct tab_marking marking(void)
@@ -100,7 +97,6 @@ static CH_WAITS void resume(void)
 /* A scene begins without the table, and ends with all its rows. */
 static CH_WAITS void story(void)
 {
-    raise_level();
     bak_cell_open(&cluster, env, cell_naming(cell), "local");
     OK(bak_store_open(env, "/vault", NULL, &store));
     ch_gate_init(&slow, env, "restores");
@@ -149,15 +145,18 @@ Test(table_marks, an_older_commands_mark_counts_only_for_its_table)
     play(old_command);
 }
 
+/* Where 1.3.0 served, a restore wrote the mark itself, and created the table without its policy. */
 static CH_WAITS void old_server(void)
 {
-    old_servers = true;
-    restore_begin();
-    cr_assert(!shown()->automated_backup_config_case);
-    restore_ends(BASE_OK);
+    mark_set(TEXT("the restore of backup %s in operation restore-1", backup));
+    ASK(ADMIN(CREATE_TABLE),
+        "{'parent':'" CELL_INSTANCE "','tableId':'t','table':{'columnFamilies':{'f':{}}}}");
+    expect_whole(false);
+    resume();
+    cr_assert(shown()->automated_backup_config_case);
 }
 
-Test(table_marks, an_older_server_gets_the_policy_after_the_rows)
+Test(table_marks, a_table_that_an_older_server_has_begun_gets_the_policy_after_the_rows)
 {
     play(old_server);
 }

@@ -355,7 +355,6 @@ static CH_WAITS void steps_run(void)
 
 static CH_WAITS void story(void)
 {
-    raise_level();
     bak_cell_open(&cluster, env, cell_naming(cell), "local");
     OK(bak_store_open(env, "/vault", NULL, &store));
     write_batch(0, STORED, 1);
