@@ -150,12 +150,6 @@ void con_log_replaced(struct con_log *log, uint64_t term)
         log->ops->replaced(log, term);
 }
 
-struct base_status con_log_add(struct con_log *log, const struct con_member *member,
-                               ch_time deadline)
-{
-    return log->ops->add(log, member, 0, deadline);
-}
-
 struct base_status con_log_succeed(struct con_log *log, const struct con_member *member,
                                    uint64_t leaving, ch_time deadline)
 {

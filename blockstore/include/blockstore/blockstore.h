@@ -55,11 +55,6 @@ struct base_status blk_open_append(struct blk_client *client, const char *path,
 struct base_status blk_append(struct blk_writer *writer, const struct base_bytes *parts,
                               size_t part_count, ch_time deadline,
                               uint64_t *offset) CH_WAITS BASE_MUST_CHECK;
-/* How long appends have waited with nothing acknowledged; 0: less than two seconds. The writer logs
- * this and tries other blocks by itself. *why (may be NULL): the last answer of each server, in
- * `arena`. */
-ch_time blk_writer_stalled(const struct blk_writer *writer, struct base_arena *arena,
-                           const char **why);
 uint64_t blk_writer_epoch(const struct blk_writer *writer);
 /* Right after an append that began at `since` and ended at `length`: adds a span for each replica
  * that has it (chassis/trace.h). */
@@ -149,9 +144,6 @@ struct base_status blk_list(struct blk_client *client, const char *prefix, const
  * seen a greater fence. *length: final. */
 struct base_status blk_seal(struct blk_client *client, const char *path, uint64_t fence,
                             ch_time deadline, uint64_t *length) CH_WAITS BASE_MUST_CHECK;
-/* Atomic. ALREADY_EXISTS when `to` exists and `replace` is false. */
-struct base_status blk_rename(struct blk_client *client, const char *from, const char *to,
-                              bool replace, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 /* Gives a sealed file a second name. Its blocks are freed when the last name is deleted. */
 struct base_status blk_link(struct blk_client *client, const char *existing, const char *name,
                             ch_time deadline) CH_WAITS BASE_MUST_CHECK;

@@ -141,17 +141,6 @@ struct base_status blk_seal(struct blk_client *client, const char *path, uint64_
     return status;
 }
 
-struct base_status blk_rename(struct blk_client *client, const char *from, const char *to,
-                              bool replace, ch_time deadline)
-{
-    BLK_PB(RenameRequest) request;
-    strata__blockstore__v1__rename_request__init(&request);
-    request.from = ch_data_str(from);
-    request.to = ch_data_str(to);
-    request.replace = replace;
-    return blk__tell_master(client, BLK_MASTER(RENAME), &request, deadline);
-}
-
 struct base_status blk_link(struct blk_client *client, const char *existing, const char *name,
                             ch_time deadline)
 {

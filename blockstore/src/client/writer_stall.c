@@ -82,16 +82,6 @@ const char *blk__writer_why(const struct blk_writer *w, struct base_arena *arena
     return text;
 }
 
-ch_time blk_writer_stalled(const struct blk_writer *w, struct base_arena *arena, const char **why)
-{
-    ch_time time = waited(w, ch_now(w->env));
-    if (time < BLK_TELL_MS * CH_MS)
-        return 0;
-    if (why)
-        *why = blk__writer_why(w, arena);
-    return time;
-}
-
 /* Waits twice as long after each line: a writer that is stalled for an hour logs a dozen. */
 void blk__writer_tell(struct blk_writer *w, ch_time now)
 {

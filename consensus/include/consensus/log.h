@@ -79,7 +79,7 @@ struct con_log_options {
      * join. Set this only once in a group's life: see docs/internals/consensus.md, founding. */
     bool found;
     bool witness;                  /* votes and keeps the log; its state machine is never called */
-    bool learner;                  /* joins without a vote; con_log_add can make it a voter later */
+    bool learner;                  /* joins without a vote; con_log_succeed can give it one */
     const struct con_store *store; /* used instead of `dir`; the log takes it over and closes it */
     /* "etcd://host:port,host:port": keeps log, snapshots and leadership in that etcd cluster.
      * `group` and `self` are still needed; `node`, `peers` and `found` are not. NULL: keeps
@@ -187,19 +187,16 @@ void con_log_found(struct con_log *log);
 /* For an owner that has learnt a term of the group elsewhere. If it is of a later generation
  * (consensus/recover.h), this member takes no further part. */
 void con_log_replaced(struct con_log *log, uint64_t term);
-/* The next four calls work on the leader. Each waits until the change is committed. After the
+/* The next three calls work on the leader. Each waits until the change is committed. After the
  * deadline the change may still happen.
- * - con_log_add: the member first learns the log. It becomes a voter (or witness) when it has
- *   caught up. An older member with the same target leaves in that step, because it is the same
- *   one before it lost its disk.
+ * - con_log_succeed: the member first learns the log. It becomes a voter (or witness) when it has
+ *   caught up. The member `leaving`, unless it is 0, goes in that step, so the group never needs
+ *   both for a majority. An older member with the same target goes too, because it is the same one
+ *   before it lost its disk.
  * - con_log_remove: NOT_FOUND: no such member. FAILED_PRECONDITION: no other member could lead.
  *
  * Both are refused when too few of the new voters are heard, because the group could then
  * commit nothing. This FAILED_PRECONDITION names the silent members. */
-struct base_status con_log_add(struct con_log *log, const struct con_member *member,
-                               ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* As con_log_add for a voter, and the member `leaving` goes in the step that gives the vote. So the
- * group never needs both for a majority. `leaving` may be 0. */
 struct base_status con_log_succeed(struct con_log *log, const struct con_member *member,
                                    uint64_t leaving, ch_time deadline) CH_WAITS BASE_MUST_CHECK;
 struct base_status con_log_remove(struct con_log *log, uint64_t member,

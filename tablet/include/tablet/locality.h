@@ -1,6 +1,5 @@
-/* tablet/locality.h: which column families have files of their own, which id a table has, and which
- * table a materialized view reads. Bigtable's admin API shows none of these, so this reads the
- * tables' records in METADATA. */
+/* tablet/locality.h: which column families have files of their own, and which table a materialized
+ * view reads. Bigtable's admin API shows neither, so this reads the tables' records in METADATA. */
 #ifndef TABLET_LOCALITY_H
 #define TABLET_LOCALITY_H
 
@@ -15,10 +14,6 @@ struct tab_localities {
 struct base_status tab_localities_read(struct ch_env *env, struct ch_naming *naming,
                                        const char *cell, ch_time deadline, struct base_arena *arena,
                                        struct tab_localities *found) CH_WAITS BASE_MUST_CHECK;
-/* A table that is created again gets another id. 0: there is no such table. */
-struct base_status tab_table_id_read(struct ch_env *env, struct ch_naming *naming, const char *cell,
-                                     struct base_bytes name, ch_time deadline,
-                                     uint64_t *id) CH_WAITS BASE_MUST_CHECK;
 /* *table is a full name, in `arena`. NOT_FOUND: there is no such materialized view. */
 struct base_status tab_view_source_read(struct ch_env *env, struct ch_naming *naming,
                                         const char *cell, struct base_bytes view, ch_time deadline,

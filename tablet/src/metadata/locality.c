@@ -38,19 +38,6 @@ struct base_status tab_localities_read(struct ch_env *env, struct ch_naming *nam
     return status;
 }
 
-struct base_status tab_table_id_read(struct ch_env *env, struct ch_naming *naming, const char *cell,
-                                     struct base_bytes name, ch_time deadline, uint64_t *id)
-{
-    struct tab_metadata *metadata = tab_metadata_new(env, naming, cell);
-    struct base_arena arena = { 0 };
-    Strata__Tablet__V1__TableMeta *table;
-    struct base_status status = tab_meta_get_table(metadata, name, deadline, &arena, &table, NULL);
-    *id = base_failed(status) ? 0 : table->id;
-    tab_metadata_free(metadata);
-    base_arena_free(&arena);
-    return base_status_unless(status, BASE_NOT_FOUND);
-}
-
 struct base_status tab_view_source_read(struct ch_env *env, struct ch_naming *naming,
                                         const char *cell, struct base_bytes view, ch_time deadline,
                                         struct base_arena *arena, struct base_bytes *table)

@@ -451,12 +451,6 @@ struct base_status blk_seal(struct blk_client *client, const char *path, uint64_
     return reply(client, "seal", path);
 }
 
-struct base_status blk_rename(struct blk_client *client, const char *from, const char *to,
-                              bool replace, ch_time deadline)
-{
-    return base_status_make(BASE_UNIMPLEMENTED, "rename");
-}
-
 struct base_status blk_link(struct blk_client *client, const char *existing, const char *name,
                             ch_time deadline)
 {

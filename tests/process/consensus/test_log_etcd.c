@@ -68,7 +68,8 @@ static int leader_and_standby(struct ch_env *env, void *arg)
     UNTIL(env, 5, (con_log_look(a.log, &view), view.count == 2));
     cr_assert(view.members[0].leads != view.members[1].leads && view.applied == 52);
     FAILS_WITH(BASE_UNIMPLEMENTED, "every process that runs",
-               con_log_add(a.log, &view.members[0].member, ch_in(env, CH_S)));
+               con_log_succeed(a.log, &(struct con_member){ .id = 1, .voter = true }, 0,
+                               ch_in(env, CH_S)));
     FAILS_WITH(BASE_UNIMPLEMENTED, "every process that runs",
                con_log_remove(a.log, 1, ch_in(env, CH_S)));
     FAILS_WITH(BASE_NOT_FOUND, "12345", con_log_transfer(a.log, 12345, ch_in(env, CH_S)));

@@ -8,7 +8,6 @@
 #include "copies/copies.h"
 #include "seeds.h"
 #include "swarm.h"
-#include "tablet/locality.h"
 #include "tablet/writer.h"
 
 #define POLICY "'automatedBackupPolicy':{'retentionPeriod':'259200s'}"
@@ -293,14 +292,12 @@ static void restart_servers(void *arg)
 /* A resume makes any table whole. Its policy then acts within seconds. */
 static CH_WAITS void check_name(struct name *name)
 {
-    uint64_t id;
     check_outcome(&(struct command){ .name = name }, false, restore_as(name, true, 0));
     name->state = WHOLE;
     backup_run(&(struct command){ .name = name, .before = *name });
     pass_time(5 * CH_S);
     const tab_table_schema *table = ASK(ADMIN(GET_TABLE), "{'name':'%s'}", name->table);
-    OK(tab_table_id_read(env, cluster.naming, "local", base_bytes_str(name->table),
-                         ch_in(env, 60 * CH_S), &id));
+    uint64_t id = tablets_of(name->table)->tablets[0]->table;
     const backup_list *all = backups();
     /* RestoreTable brings no policy, and an undeleted table may have had the day's backup. */
     bool found = table->restore_info || name->undeleted;

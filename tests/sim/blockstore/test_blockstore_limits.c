@@ -6,7 +6,9 @@
 #include "blk_cluster.h"
 #include "blk_int.h"
 #include "chassis/leader.h"
+#include "chassis/metrics.h"
 #include "chassis/service.h"
+#include "client/writer_int.h"
 #include "ok.h"
 
 enum { BLOCK = 64 << 10 };
@@ -209,7 +211,7 @@ Test(blockstore_limits, a_checkpoint_of_many_blocks_ends, .init = many_open_bloc
     ch_sim_do(sim, append_large_together, 0, ch_sim_now(sim) + 300 * CH_S);
 }
 
-/* Every disk stands still for seconds. The writer's user can learn of it, and which server has said
+/* Every disk stands still for seconds. An operator can learn of it, and which server has said
  * what; when the disks go on, so does the writer, by itself. */
 static void append_in_time(void *arg)
 {
@@ -226,15 +228,16 @@ static void stand_still(void *arg)
     struct blk_writer *writer = writer_of(client, "/still");
     struct base_arena arena = { 0 };
     struct ch_gate gate;
-    const char *why = 0;
+    const struct ch_gauge *stalled = ch_gauge(env, "strata_blockstore_writers_stalled", "", "");
     append(writer, 1);
-    cr_assert_eq(blk_writer_stalled(writer, &arena, &why), 0);
+    cr_assert_eq(stalled->value, 0);
     for (size_t i = 0; i < cluster.server_count; i++)
         ch_sim_disk_delay(cluster.servers[i].node, 20 * CH_S, 20 * CH_S);
     ch_gate_init(&gate, env, "append");
     OK(ch_gate_spawn(&gate, "append", append_in_time, writer));
     (void)!ch_sleep_until(env, ch_in(env, 8 * CH_S));
-    cr_assert(blk_writer_stalled(writer, &arena, &why) >= 7 * CH_S);
+    cr_assert_eq(stalled->value, 1);
+    const char *why = blk__writer_why(writer, &arena);
     size_t named = 0;
     for (size_t i = 0; i < cluster.server_count; i++)
         named += strstr(why, cluster.servers[i].listen) != 0;
@@ -243,7 +246,7 @@ static void stand_still(void *arg)
         ch_sim_disk_delay(cluster.servers[i].node, 1 * CH_MS, 1 * CH_MS);
     ch_gate_close(&gate);
     ch_gate_join_always(&gate);
-    cr_assert_eq(blk_writer_stalled(writer, &arena, &why), 0);
+    cr_assert_eq(stalled->value, 0);
     base_arena_free(&arena);
     blk_writer_close(writer);
     blk_client_free(client);

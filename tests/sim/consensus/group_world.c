@@ -204,7 +204,7 @@ static CH_WAITS struct base_status voter_make(struct member *member, ch_time dea
         if (view.members[i].member.id == member->wish_member)
             voter = view.members[i].member;
     voter.voter = true;
-    return con_log_add(member->log, &voter, deadline);
+    return con_log_succeed(member->log, &voter, 0, deadline);
 }
 
 static CH_WAITS void wish_grant(struct member *member)
