@@ -5,6 +5,7 @@
 #include "chassis/version.h"
 #include "bench.h"
 #include "chassis/config.h"
+#include "chassis/version.h"
 #include "clustermgr/doors.h"
 
 enum { RETRY_MS = 200, TIMEOUT_MS = 2000, STREAM_MS = 60000, LOOK_MS = 20 };

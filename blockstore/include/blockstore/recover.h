@@ -2,9 +2,8 @@
  * whose only log is damaged. Link blockstore_master.
  *
  * Stop all processes of the cluster, call blk_master_recover for one surviving blockmaster, and
- * start them again at feature level 5. Call it whenever the clustermaster is recovered, even if the
- * blockmaster's log is sound, because it also makes the tablet layer check its files. The rest
- * happens by itself:
+ * start them again. Call it whenever the clustermaster is recovered, even if the blockmaster's log
+ * is sound, because it also makes the tablet layer check its files. The rest happens by itself:
  * 1. The blockmaster ends every file with the bytes that the surviving blockservers have. It opens
  *    no file for writing before that, and refuses the blockservers of lost machines for ever.
  * 2. The tabletmaster loads what is readable, and records what is not (tablet/damage.h). */

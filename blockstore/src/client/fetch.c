@@ -19,12 +19,10 @@
 #include "chassis/combine.h"
 #include "chassis/degraded.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "code.h"
 
 enum {
     PATIENCE_MS = 400, /* then a source is late, whatever the budget of hedges says */
-    BATCH_LEVEL = 4,
     DIRECT = BLK_PARTS_MAX,
     SOURCES_MAX = (BLK_PARTS_MAX + 1) * BLK_REPLICAS_MAX,
 };
@@ -228,8 +226,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status source_read(struct source *so
     struct batched_read batched = { { &request.base, .arena = &race->arena }, out, race->len };
     batched.call.deadline = ch_context_deadline(source->deadline);
     /* A batch has no checksums, so it is for callers that check the bytes themselves. */
-    if (request.unchecked && race->len <= BLK_BATCH_READ_BYTES_MAX &&
-        ch_cell_level(fetcher->env) >= BATCH_LEVEL)
+    if (request.unchecked && race->len <= BLK_BATCH_READ_BYTES_MAX)
         BASE_TRY(base_status_inner(ch_combine(combiner_of(fetcher, address), &batched.call)));
     if (batched.served) {
         source->data = base_bytes(out, race->len);

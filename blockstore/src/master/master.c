@@ -54,12 +54,12 @@ static struct base_status machine_restore(void *self, struct base_bytes snapshot
     return blk__state_load(&((struct blk__master *)self)->state, snapshot);
 }
 
-/* Takes ids that neither the state nor a proposal in flight has. 0: commands cannot name ids
- * yet. */
-static uint64_t take_ids(struct blk__master *master, uint64_t *next, uint64_t applied, size_t count)
+/* Takes ids that neither the state nor a proposal in flight has. Returns the first, or 0 for
+ * none. */
+static uint64_t take_ids(uint64_t *next, uint64_t applied, size_t count)
 {
     *next = MAX(*next, applied) + count;
-    return count > 0 && ch_cell_level(master->env) >= 5 ? *next - count : 0;
+    return count > 0 ? *next - count : 0;
 }
 
 /* Adds what a recovery needs (state/replay.c). It may point into the state. */
@@ -69,21 +69,20 @@ static void describe(struct blk__master *master, BLK_PB(Command) * c)
     const struct blk__file *file;
     switch (c->change_case) {
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_TAKE:
-        c->take->file = take_ids(master, &master->next_file, state->next_file, c->take->create);
+        c->take->file = take_ids(&master->next_file, state->next_file, c->take->create);
         break;
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_EXTEND:
-        c->extend->block =
-            take_ids(master, &master->next_block, state->next_block, c->extend->want_block);
+        c->extend->block = take_ids(&master->next_block, state->next_block, c->extend->want_block);
         file = blk__state_file(state, c->extend->file);
-        if (file && file->name_count > 0 && ch_cell_level(master->env) >= 5)
+        if (file && file->name_count > 0)
             c->extend->path = ch_data_str(TAILQ_FIRST(&file->names)->path);
         break;
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_SET_PARTS:
         c->set_parts->first_part =
-            take_ids(master, &master->next_block, state->next_block, c->set_parts->parts);
+            take_ids(&master->next_block, state->next_block, c->set_parts->parts);
         break;
     case STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_DELETE:
-        c->delete_->remember = ch_cell_level(master->env) >= 5;
+        c->delete_->remember = true;
         break;
     default:
         break;

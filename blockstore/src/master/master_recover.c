@@ -17,7 +17,6 @@
 
 #include "chassis/event.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "master_int.h"
 #include "state/recovery.h"
 
@@ -236,10 +235,9 @@ static BASE_MUST_CHECK struct base_status plan(struct recover *r, uint64_t start
 
 /* Bytes that were never acknowledged may be on one disk only, and the file is about to keep them.
  * But beside a replaced disk or a damaged replica, acknowledged bytes are no better off. */
-static bool must_widen(const struct recover *r, const struct tail *t, uint64_t length)
+static bool must_widen(const struct tail *t, uint64_t length)
 {
-    return t->narrow && length > 0 && t->answered < t->quorum && t->replaced == 0 && !t->damaged &&
-           ch_cell_level(r->master->env) >= 3;
+    return t->narrow && length > 0 && t->answered < t->quorum && t->replaced == 0 && !t->damaged;
 }
 
 /* 0: there is none. It may share a machine with a silent server, whose disk alone may be dead. */
@@ -410,7 +408,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status recover_once(struct recover *
     BASE_TRY(fence_all(r));
     BASE_TRY(plan(r, *length, blocks));
     for (size_t i = 0; i < r->tail_count; i++) {
-        *widened = must_widen(r, &r->tails[i], blocks[i].length);
+        *widened = must_widen(&r->tails[i], blocks[i].length);
         if (*widened)
             return widen(r, &r->tails[i]);
     }

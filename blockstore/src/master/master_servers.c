@@ -6,7 +6,6 @@
  * its group's lease. */
 #include <inttypes.h>
 
-#include "chassis/version.h"
 #include "master_int.h"
 
 enum blk__machine_mode blk__master_mode(const struct blk__master *master,
@@ -28,17 +27,12 @@ enum blk__machine_mode blk__master_mode(const struct blk__master *master,
 
 /* ---- heartbeats ---- */
 
-static bool keeps_racks(const struct blk__master *master)
-{
-    return ch_cell_level(master->env) >= 2;
-}
-
 static bool known(const struct blk__master *master, const BLK_PB(HeartbeatRequest) * request)
 {
     const struct blk__server *s = blk__state_server(&master->state, request->server);
     return s && base_bytes_eq_str(ch_bytes_of(request->address), s->address) &&
            base_bytes_eq_str(ch_bytes_of(request->machine), s->machine) &&
-           (!keeps_racks(master) || base_bytes_eq_str(ch_bytes_of(request->rack), s->rack)) &&
+           base_bytes_eq_str(ch_bytes_of(request->rack), s->rack) &&
            base_bytes_eq_str(ch_bytes_of(request->zone), s->zone);
 }
 
@@ -50,8 +44,7 @@ static CH_WAITS BASE_MUST_CHECK struct base_status introduce(
     set.address = request->address;
     set.machine = request->machine;
     set.zone = request->zone;
-    if (keeps_racks(master))
-        set.rack = request->rack;
+    set.rack = request->rack;
     ch_info(master->env, "blockserver %016" PRIx64 " is at %.*s (machine %.*s, zone %.*s)",
             request->server, BASE_FMT(ch_bytes_of(request->address)),
             BASE_FMT(ch_bytes_of(request->machine)), BASE_FMT(ch_bytes_of(request->zone)));

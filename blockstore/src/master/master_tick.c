@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "chassis/tick.h"
-#include "chassis/version.h"
 #include "master_int.h"
 
 void blk__master_tick_soon(struct blk__master *master)
@@ -18,8 +17,7 @@ void blk__master_look(struct blk__master *master)
     for (const struct blk__server *s = master->state.servers; s; s = s->hh.next)
         blk__upkeep_server(&master->upkeep, s, blk__master_mode(master, s), now);
     blk__upkeep_tick(&master->upkeep, now);
-    if (ch_cell_level(master->env) >= 2)
-        blk__upkeep_cool(&master->upkeep, ch_wall_us(master->env), *master->options.cold_after);
+    blk__upkeep_cool(&master->upkeep, ch_wall_us(master->env), *master->options.cold_after);
     if (!blk__ids_from(&master->state.growing, &master->open_from))
         master->open_from = master->state.next_block;
     blk__master_changed(master);

@@ -85,7 +85,7 @@ static uint64_t held_below(struct blk__master *master)
     } else if (ch_now(master->env) >= master->lag.until) {
         master->lag.next_file = 0;
     }
-    return ch_cell_level(master->env) >= 5 && !is_space_needed(master) ? master->lag.next_file : 0;
+    return is_space_needed(master) ? 0 : master->lag.next_file;
 }
 
 static CH_WAITS void purge(struct blk__master *master, ch_time age, uint64_t from_file)

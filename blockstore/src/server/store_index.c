@@ -6,12 +6,10 @@
  *
  * Invariant: an entry never describes another file than the one under its block's name. A wrong
  * generation would make the master remove a good replica. So the index is removed, durably, before
- * a new file takes a name that it lists. Version 0.2.0 would not do that, so the index waits for
- * feature level 2. */
+ * a new file takes a name that it lists. */
 #include <stdlib.h>
 
 #include "base/codec.h"
-#include "chassis/version.h"
 #include "store_int.h"
 
 enum {
@@ -135,7 +133,6 @@ void blk__index_main(void *arg)
     struct blk__store *store = arg;
     while (!store->closing &&
            ch_cond_wait(&store->closed, ch_in(store->env, LOOK_S * CH_S)) == CH_TIMEOUT)
-        if (store->index.lacking >= LACKING_MIN && HASH_COUNT(store->table) >= LACKING_MIN &&
-            ch_cell_level(store->env) >= 2)
+        if (store->index.lacking >= LACKING_MIN && HASH_COUNT(store->table) >= LACKING_MIN)
             blk__index_write(store);
 }

@@ -131,11 +131,11 @@ enum blk__standing blk__heard_standing(struct blk__heard *heard, const struct bl
 /* ---- heartbeats ---- */
 
 /* A full report counts only when all its parts came here. An earlier leader may have got the first
- * ones. A part may come twice. Servers of version 0.2.0 do not number theirs. */
+ * ones. A part may come twice. */
 static void follow_parts(struct blk__reports *reports, struct blk__heard *heard,
                          const BLK_PB(HeartbeatRequest) * in)
 {
-    uint32_t part = in->part ? in->part : heard->part + 1;
+    uint32_t part = in->part;
     if (in->full && part == 1) {
         heard->round = ++reports->round;
         heard->want_full = false;

@@ -141,8 +141,7 @@ void blk__upkeep_heartbeat(struct blk__upkeep *upkeep, const BLK_PB(HeartbeatReq
 struct blk__site *blk__upkeep_server(struct blk__upkeep *upkeep, const struct blk__server *server,
                                      enum blk__machine_mode mode, ch_time now);
 void blk__upkeep_tick(struct blk__upkeep *upkeep, ch_time now);
-/* After a tick, if the cell's level allows coded blocks. `now_us` is of the wall clock.
- * `cold_after` 0: no further block is coded. */
+/* After a tick. `now_us` is of the wall clock. `cold_after` 0: no further block is coded. */
 void blk__upkeep_cool(struct blk__upkeep *upkeep, int64_t now_us, ch_time cold_after);
 
 bool blk__upkeep_has_work(const struct blk__upkeep *upkeep);

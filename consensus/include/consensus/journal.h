@@ -2,7 +2,7 @@
  *
  * Writes that wait at the same time become durable together, by one write and one sync of the
  * journal. Each store copies them to its own files later. A write that is alone goes to its store's
- * files at once, and so does every write below feature level 2.
+ * files at once.
  *
  * The stores keep all promises of store.h, with two additions:
  * 1. After a failed write of one store, all stores and the journal must be closed and opened again.

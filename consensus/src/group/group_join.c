@@ -214,8 +214,7 @@ static CH_WAITS bool join_ask(struct con__group *group, const char *target)
     snprintf(group->leader_hint, sizeof(group->leader_hint), "%s",
              status.leader ? status.leader : "");
     taken = !base_failed(status);
-    /* Version 1.1.0 tells no term, and then counts as of the first generation. */
-    if (taken && con__group_is_foreign(group, reply->term ? reply->term : 1)) {
+    if (taken && con__group_is_foreign(group, reply->term)) {
         con__group_replaced(&group->base, reply->term);
     } else if (taken && reply->removed_at > request.member_since && request.member_since > 0) {
         con__group_removed(group, reply->removed_at);

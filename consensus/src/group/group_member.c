@@ -249,8 +249,7 @@ struct base_status con__group_add(struct con_log *log, const struct con_member *
                                   uint64_t leaving, ch_time deadline)
 {
     struct con__group *group = con__group_of(log);
-    struct wish wish = { member->voter || member->witness ? WISH_VOTER : WISH_LEARNER, *member,
-                         .leaving = leaving };
+    struct wish wish = { .kind = WISH_VOTER, .member = *member, .leaving = leaving };
     struct base_status status;
 
     if (!group->node)
@@ -324,11 +323,6 @@ struct base_status con__group_let_in(struct con__group *group, const struct con_
         return BASE_STATUS_OK;
     if (!group->lead_term)
         return con__group_not_leader(group);
-    if (since > 0 && con_generation(group->lead_term) &&
-        !con_config_member(con__group_config(group), member->id)) {
-        *gone_at = since + 1; /* an old member of version 1.1.0, which does not tell its term */
-        return BASE_STATUS_OK;
-    }
     status = target_check(group, member);
     if (!base_failed(status))
         status = wish_grant(group, &wish, deadline);

@@ -28,7 +28,6 @@
 
 #include "chassis/event.h"
 #include "chassis/metrics.h"
-#include "chassis/version.h"
 #include "journal_replay.h"
 #include "store_local.h"
 
@@ -203,8 +202,7 @@ bool con__journal_write(struct con__store_local *store, const struct con_batch *
 {
     struct con_journal *journal = store->journal;
 
-    if (!journal || ch_cell_level(store->env) < 2 || store->image.len > IMAGE_BYTES_MAX ||
-        (!store->mark && !mark(store)))
+    if (!journal || store->image.len > IMAGE_BYTES_MAX || (!store->mark && !mark(store)))
         return false;
     struct writer writer = { journal->waiting, store, batch, WAITING };
 

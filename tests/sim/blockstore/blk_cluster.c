@@ -17,6 +17,7 @@ static void node_init(struct blk_cluster_node *node, struct ch_sim *sim,
     snprintf(node->host, sizeof node->host, "%s", host);
     snprintf(node->listen, sizeof node->listen, "%s:%d", host, port);
     node->node = ch_sim_node(sim, node->name, node->host);
+    node->level = ch_program_level();
     node->args = calloc(1, sizeof *node->args);
     node->args->def = def;
     node->args->argv = node->argv;
@@ -46,17 +47,10 @@ void blk_cluster_node_set(struct blk_cluster_node *node, const char *key, const 
 
 void blk_cluster_node_start(struct blk_cluster_node *node)
 {
+    char level[12];
+    snprintf(level, sizeof level, "%u", node->level);
     node->env = ch_sim_start(node->node, ch_service_main, node->args);
-    if (node->level)
-        ch_cell_level_learn(node->env, base_bytes_str(node->level));
-}
-
-void blk_cluster_level_set(struct blk_cluster *cluster, const char *level)
-{
-    for (size_t i = 0; i < cluster->master_count; i++) {
-        cluster->masters[i].level = level;
-        ch_cell_level_learn(cluster->masters[i].env, base_bytes_str(level));
-    }
+    ch_cell_level_learn(node->env, base_bytes_str(level));
 }
 
 static void master_start(struct blk_cluster *cluster, size_t i, const char *block_bytes, bool alone)

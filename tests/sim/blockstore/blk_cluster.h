@@ -14,7 +14,7 @@ struct blk_cluster_node {
     char *argv[BLK_CLUSTER_ARGS];
     struct ch_service_args *args;
     struct ch_env *env; /* of its latest start */
-    const char *level;  /* the cell's feature level, if it hears of one */
+    uint32_t level; /* the feature level that it learns at its next start; at first the newest */
 };
 struct blk_cluster {
     struct ch_sim *sim;
@@ -30,8 +30,6 @@ void blk_cluster_start(struct blk_cluster *cluster, struct ch_sim *sim, size_t m
  * started later. */
 void blk_cluster_start_alone(struct blk_cluster *cluster, struct ch_sim *sim, size_t servers,
                              const char *block_bytes);
-/* Tells the running masters this feature level, now and at each start. */
-void blk_cluster_level_set(struct blk_cluster *cluster, const char *level);
 /* --key=value, from its next start on. */
 void blk_cluster_node_set(struct blk_cluster_node *node, const char *key, const char *value);
 void blk_cluster_node_start(struct blk_cluster_node *node);

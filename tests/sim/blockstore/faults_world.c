@@ -2,12 +2,6 @@
 #include "faults_world.h"
 
 #include "chassis/leader.h"
-#include "chassis/version.h"
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "3 test";
-}
 
 /* ---- the end ---- */
 
@@ -121,7 +115,6 @@ void world_begin(uint64_t seed)
     } else {
         blk_cluster_start(&w.cluster, w.sim, seed % 2 ? 3 : 1, SERVERS, "96KiB");
     }
-    blk_cluster_level_set(&w.cluster, "3"); /* below it, a recovery may leave one copy */
     for (int i = 0; i < FILES; i++) {
         w.files[i].id = i;
         snprintf(w.files[i].path, sizeof w.files[i].path, "/f/%d", i);

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "chassis/sync.h"
-#include "chassis/version.h"
 #include "client/client_int.h"
 #include "file_bed.h"
 #include "ok.h"
@@ -39,7 +38,7 @@ static void load_main(void *arg)
                     ch_in(ch_fiber_env(), CH_S), &got));
 }
 
-static void begin(const char *level)
+static void begin(void)
 {
     bed_begin(ch_sim_seed(1), 1, 3);
     bed_connect();
@@ -47,7 +46,6 @@ static void begin(const char *level)
         bed_write(sizeof contents[i] + i);
     bed_pass(2 * CH_S);
     bed_do(load_main, NULL);
-    ch_cell_level_learn(bed.client->env, base_bytes_str(level));
     for (size_t i = 0; i < RECORDS; i++)
         records[i] = (struct record){ .patience = 10 * CH_S };
 }
@@ -100,16 +98,10 @@ static uint64_t read_together(size_t count)
 
 Test(batches, hold_the_reads_that_begin_together)
 {
-    begin("4");
+    begin();
     cr_assert_eq(read_together(1), 0);
     cr_assert_eq(read_together(RECORDS), RECORDS);
     cr_assert_eq(read_together(BLK_BATCH_READS_MAX + 1), BLK_BATCH_READS_MAX);
-}
-
-Test(batches, wait_for_level_4)
-{
-    begin("3");
-    cr_assert_eq(read_together(RECORDS), 0);
 }
 
 static const char *near_replica(size_t file)
@@ -120,7 +112,7 @@ static const char *near_replica(size_t file)
 
 Test(batches, pass_on_no_damaged_bytes)
 {
-    begin("4");
+    begin();
     ch_sim_disk_flip(bed.cluster.servers[0].node, near_replica(0), 2 * LEN, 1);
     cr_assert_eq(read_together(8), 8);
     cr_assert_eq(bed_counter("strata_blockstore_read_failovers_total"), 1);
@@ -128,7 +120,7 @@ Test(batches, pass_on_no_damaged_bytes)
 
 Test(batches, go_on_at_another_server)
 {
-    begin("4");
+    begin();
     ch_sim_crash(bed.cluster.servers[0].node);
     read_together(8);
     cr_assert_eq(bed_counter("strata_blockstore_read_failovers_total"), 8);
@@ -136,7 +128,7 @@ Test(batches, go_on_at_another_server)
 
 Test(batches, do_not_wait_for_a_frozen_server)
 {
-    begin("4");
+    begin();
     ch_sim_pause(bed.cluster.servers[0].node, true);
     read_together(4);
     for (size_t i = 0; i < 4; i++)
@@ -152,7 +144,7 @@ static void slow_down(void)
 Test(batches, outlast_the_deadline_of_one_read)
 {
     size_t count = 4;
-    begin("4");
+    begin();
     slow_down();
     records[0].patience = CH_MS;
     bed_do(together_main, &count);
@@ -177,7 +169,7 @@ static void cancel_main(void *arg)
 
 Test(batches, outlast_the_cancellation_of_one_read)
 {
-    begin("4");
+    begin();
     slow_down();
     bed_do(cancel_main, NULL);
     cr_assert_eq(records[0].code, BASE_CANCELLED);
@@ -208,7 +200,7 @@ Test(batches, are_served_as_far_as_their_reads_are_valid)
 {
     BLK_PB(ReadBatchRequest) request = STRATA__BLOCKSTORE__V1__READ_BATCH_REQUEST__INIT;
     BLK_PB(ReadRequest) * reads[BLK_BATCH_READS_MAX + 1];
-    begin("4");
+    begin();
     uint64_t block = bed_layout(&bed.files[0])->blocks[0]->id;
     for (size_t i = 0; i <= BLK_BATCH_READS_MAX; i++) {
         reads[i] = BLK_NEW(&bed.arena, ReadRequest, read_request);

@@ -18,11 +18,6 @@ static uint64_t seed;
         bed_pass(CH_S / 4);                                                        \
     }
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "2 test";
-}
-
 static struct blk_cluster_node *server(size_t i)
 {
     return &bed.cluster.servers[i];
@@ -34,9 +29,10 @@ static void set_mode(size_t i, const char *mode)
         names, base_arena_printf(&bed.arena, "/local/machines/%s", server(i)->host), mode, true);
 }
 
-static void set_level(const char *level)
+/* Until this is called, no block is coded. */
+static void allow_coding(void)
 {
-    names_double_publish(names, "/local/settings/level", level, true);
+    names_double_publish(names, "/local/settings/live/cold-after", "2s", true);
 }
 
 /* Flags may be changed until time passes. */
@@ -44,10 +40,11 @@ static void prepare(uint64_t with_seed, size_t masters, size_t servers)
 {
     bed_begin(seed = with_seed, masters, servers);
     names = names_double_new();
+    names_double_level(names, "local", ch_program_level());
     names_double_node(names, bed.sim, "10.0.9.1:7000");
     for (size_t i = 0; i < masters; i++) {
         blk_cluster_node_set(&bed.cluster.masters[i], "names", "10.0.9.1:7000");
-        blk_cluster_node_set(&bed.cluster.masters[i], "cold-after", "2s");
+        blk_cluster_node_set(&bed.cluster.masters[i], "cold-after", "0s");
         blk_cluster_node_set(&bed.cluster.masters[i], "coded-bytes-min", "2");
         blk_cluster_node_set(&bed.cluster.masters[i], "snapshot-bytes", "1KiB");
     }
@@ -86,7 +83,7 @@ static void begin_coded(size_t servers, size_t files)
 {
     prepare(ch_sim_seed(1), 1, servers);
     fill(files);
-    set_level("2");
+    allow_coding();
     EVENTUALLY(is_settled(servers < 9 ? 166 : 150));
 }
 
@@ -134,7 +131,7 @@ static uint64_t listed_on(size_t i)
     return 0;
 }
 
-Test(coding, waits_for_the_level_and_for_age_and_spares_short_blocks, .fini = end)
+Test(coding, waits_for_the_setting_and_for_age_and_spares_short_blocks, .fini = end)
 {
     prepare(1, 1, 5);
     fill(1);
@@ -142,7 +139,7 @@ Test(coding, waits_for_the_level_and_for_age_and_spares_short_blocks, .fini = en
     bed_write(2); /* its third part is only filling */
     bed_pass(4 * CH_S);
     MUST(is_settled(300));
-    set_level("2");
+    allow_coding();
     EVENTUALLY(is_settled(166) && bed_status()->blocks_coded == BLOCKS + 1);
     bed_write(LENGTH);
     bed_pass(CH_S);
@@ -247,7 +244,7 @@ Test(coding, parts_move_to_a_new_machine, .fini = end)
     ch_sim_crash(server(5)->node);
     fill(0);
     bed_write(6 << 20);
-    set_level("2");
+    allow_coding();
     EVENTUALLY(is_settled(166));
     blk_cluster_node_start(server(5));
     EVENTUALLY(listed_on(5) >= 4 && is_settled(166));
@@ -261,7 +258,7 @@ static void begin_with(const char *flag, const char *letters)
     for (size_t i = 0; letters[i]; i++)
         blk_cluster_node_set(server(i), flag, (char[]){ letters[i], 0 });
     bed_pass(CH_S);
-    set_level("2");
+    allow_coding();
     fill(3);
     bed_pass(8 * CH_S);
 }
@@ -406,7 +403,7 @@ static void world(uint64_t with_seed)
     EVENTUALLY(is_settled(300));
     for (size_t i = 0; i < servers; i++) /* so that coding lasts as long as the faults */
         ch_sim_disk_delay(server(i)->node, CH_MS, 100 * CH_MS);
-    set_level("2");
+    allow_coding();
     for (int i = 0; i < 40; i++) {
         bed_pass((ch_time)below(below(8) ? 400 : 3000) * CH_MS);
         if (i == 8)

@@ -3,7 +3,6 @@
  * cannot know that, and keeps it. So it must make a second copy, or one bad disk leaves a hole. */
 #include "chassis/event.h"
 #include "chassis/trouble.h"
-#include "chassis/version.h"
 #include "file_bed.h"
 #include "ok.h"
 #include "seeds.h"
@@ -12,11 +11,6 @@ static const char BYTES[] = "acknowledged, and not";
 enum { ACKNOWLEDGED = 12, ALL = sizeof(BYTES) - 1 };
 
 static struct blk_writer *writer;
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "3 test";
-}
 
 static ch_time in_ms(ch_time ms)
 {
@@ -79,10 +73,9 @@ static void start(size_t server)
     bed_pass(CH_S);
 }
 
-static void begin(uint64_t seed, const char *level)
+static void begin(uint64_t seed)
 {
     bed_begin(seed, 1, 3);
-    blk_cluster_level_set(&bed.cluster, level);
     bed_connect();
     crash(2);
     bed_pass(10 * CH_S);
@@ -95,7 +88,7 @@ static void begin(uint64_t seed, const char *level)
 
 Test(narrow, what_recovery_keeps_survives_a_lost_disk)
 {
-    begin(ch_sim_seed(1), "3");
+    begin(ch_sim_seed(1));
     bed_do(seal, NULL);
     crash(0);
     start(1);
@@ -107,7 +100,7 @@ Test(narrow, what_recovery_keeps_survives_a_lost_disk)
  * and the block would be worse off than before. */
 Test(narrow, recovery_waits_for_a_second_server_and_lists_no_dead_one)
 {
-    begin(ch_sim_seed(1), "3");
+    begin(ch_sim_seed(1));
     crash(2);
     bed_do(seal_in_vain, NULL);
     cr_assert_eq(bed_layout(&(struct bed_file){ .path = "/log" })->blocks[0]->n_replicas, 2u);
@@ -124,7 +117,7 @@ Test(narrow, recovery_does_not_wait_where_the_other_replica_is_damaged)
 {
     static const char JOURNAL[] = "/data/journal/0000.journal";
     struct base_buf bytes = { 0 };
-    begin(ch_sim_seed(1), "3");
+    begin(ch_sim_seed(1));
     crash(2);
     cr_assert(ch_sim_disk_peek(bed.cluster.servers[1].node, JOURNAL, &bytes));
     const uint8_t *record = memmem(bytes.data, bytes.len, BYTES, ACKNOWLEDGED);
@@ -139,7 +132,7 @@ Test(narrow, recovery_does_not_wait_where_the_other_replica_is_damaged)
 
 Test(narrow, nor_where_the_other_disk_was_replaced)
 {
-    begin(ch_sim_seed(1), "3");
+    begin(ch_sim_seed(1));
     crash(2);
     ch_sim_disk_lose(bed.cluster.servers[1].node);
     start(1);
@@ -198,19 +191,11 @@ static void fill_up(size_t server)
 Test(narrow, the_second_copy_may_lie_in_the_reserve_of_a_full_disk)
 {
     FOR_SEEDS (seed, 1, 8) {
-        begin(seed, "3");
+        begin(seed);
         fill_up(2);
         bed_do(seal, NULL);
         crash(0);
         bed_do(read_all, NULL);
         bed_end();
     }
-}
-
-Test(narrow, an_older_cell_recovers_from_one_copy)
-{
-    begin(ch_sim_seed(1), "2");
-    bed_do(seal, NULL);
-    bed_do(read_all, NULL);
-    bed_end();
 }

@@ -1,21 +1,13 @@
-/* Real blockservers in two racks. Until the cell has feature level 2 the master keeps no racks,
- * because an older version could not read them. Afterwards it must spread the blocks that lie in
- * one rack, so that each block outlives the loss of that rack. */
+/* Real blockservers that are given two racks after blocks were written. The master must spread the
+ * blocks that lie in one rack, so that each block outlives the loss of that rack. */
 #include <stdio.h>
 
 #include "blk_cluster.h"
-#include "chassis/service.h"
-#include "chassis/version.h"
 #include "ok.h"
 
 enum { SERVERS = 8, IN_FIRST_RACK = 5, FILES = 300 }; /* a full report takes several parts */
 
 static struct blk_cluster cluster;
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "2 test";
-}
 
 static void write_files(void *unused)
 {
@@ -54,19 +46,18 @@ static int blocks_spread(void)
     return spread;
 }
 
-Test(blockstore_racks, blocks_are_spread_once_the_level_allows_racks)
+Test(blockstore_racks, blocks_are_spread_once_servers_have_racks)
 {
     struct ch_sim *sim = ch_sim_new(ch_sim_seed(1));
-    struct blk_cluster_node *master = &cluster.masters[0];
     blk_cluster_start(&cluster, sim, 1, SERVERS, "64KiB");
-    for (size_t i = 0; i < SERVERS; i++) /* none has read its flags yet */
-        blk_cluster_node_set(&cluster.servers[i], "rack", i < IN_FIRST_RACK ? "r1" : "r2");
     ch_sim_run(sim, NULL, NULL, ch_sim_now(sim) + 3 * CH_S);
     ch_sim_do(sim, write_files, NULL, ch_sim_now(sim) + 100 * CH_S);
     cr_assert(blocks_spread() < FILES * 9 / 10);
-    ch_sim_crash(master->node);
-    ch_cell_level_learn(ch_sim_start(master->node, ch_service_main, master->args),
-                        base_bytes_str("2"));
+    for (size_t i = 0; i < SERVERS; i++) {
+        ch_sim_crash(cluster.servers[i].node);
+        blk_cluster_node_set(&cluster.servers[i], "rack", i < IN_FIRST_RACK ? "r1" : "r2");
+        blk_cluster_node_start(&cluster.servers[i]);
+    }
     cr_assert_eq(blocks_spread(), FILES);
     ch_sim_free(sim);
     blk_cluster_free(&cluster);

@@ -4,15 +4,12 @@
 
 #include "blockstore/recover.h"
 #include "chassis/version.h"
+#include "consensus/log.h"
 #include "file_bed.h"
 #include "ok.h"
+#include "strata/blockstore/v1/state.pb-c.h"
 
 enum { BLOCK = 256 << 10 };
-
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "5 test";
-}
 
 static const char *survivors[BLK_CLUSTER_SERVERS_MAX];
 static size_t survivor_count;
@@ -34,7 +31,6 @@ static struct blk_cluster_node *server(size_t i)
 static void begin(size_t masters, size_t servers)
 {
     bed_begin(ch_sim_seed(1), masters, servers);
-    blk_cluster_level_set(&bed.cluster, "5");
 }
 
 static int recover_main(struct ch_env *env, void *arg)
@@ -321,6 +317,30 @@ Test(recover, files_from_before_a_lag_stay_until_it_ends_or_space_is_short)
     }
 }
 
+static bool logs_without_ids;
+
+typeof(con_log_propose) __real_con_log_propose, __wrap_con_log_propose;
+
+/* The linker sends the master's commands here, so that they can be stored as below level 5. */
+struct base_status __wrap_con_log_propose(struct con_log *log, struct base_bytes bytes,
+                                          ch_time deadline, struct base_buf *reply)
+{
+    if (logs_without_ids) {
+        BLK_PB(Command) * command;
+        OK(ch_proto_decode(&strata__blockstore__v1__command__descriptor, bytes, &bed.arena,
+                           (ProtobufCMessage **)&command));
+        if (command->change_case == STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_TAKE) {
+            command->take->file = 0;
+        } else if (command->change_case == STRATA__BLOCKSTORE__V1__COMMAND__CHANGE_EXTEND) {
+            command->extend->block = 0;
+            command->extend->path = ch_data_str("");
+        }
+        cr_assert_lt(ch_message_level(&command->base), 5);
+        bytes = ch_proto_bytes(&bed.arena, &command->base);
+    }
+    return __real_con_log_propose(log, bytes, deadline, reply);
+}
+
 /* Each entry of the second file is lost in turn. A log of level 4 names no ids, so the third file
  * is left out, where it might otherwise get the blocks of the second. */
 Test(recover, entries_behind_a_gap_apply_only_with_their_own_meaning)
@@ -331,7 +351,7 @@ Test(recover, entries_behind_a_gap_apply_only_with_their_own_meaning)
         size_t ends[3];
         bool has_ids = variant % 2;
         bed_begin(ch_sim_seed(1), 1, 3);
-        blk_cluster_level_set(&bed.cluster, has_ids ? "5" : "4");
+        logs_without_ids = !has_ids;
         bed_connect();
         for (size_t i = 0; i < 3; i++) {
             struct base_buf log = { 0 };
@@ -346,7 +366,7 @@ Test(recover, entries_behind_a_gap_apply_only_with_their_own_meaning)
         for (size_t at = 20; at < 30; at++)
             ch_sim_disk_flip(bed.cluster.masters[0].node, segment, ends[0] + variant / 2 * 512 + at,
                              1);
-        blk_cluster_level_set(&bed.cluster, "5");
+        logs_without_ids = false;
         recover(3);
         cr_assert(report.has_gap && (report.skipped == 0) == has_ids);
         for (size_t i = 0; i < (has_ids ? 3 : 1); i++)

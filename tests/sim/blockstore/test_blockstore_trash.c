@@ -6,11 +6,6 @@
 
 enum { RESERVE = 4 << 20, FILE_BYTES = 400000, KEEP_S = 60 };
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "8 test";
-}
-
 static struct blk_space space;
 
 static ch_time soon(void)
@@ -25,13 +20,14 @@ static void restart_with(struct blk_cluster_node *node, const char *key, const c
     blk_cluster_node_start(node);
 }
 
-static void begin(size_t masters, const char *level)
+static void begin(size_t masters, uint32_t level)
 {
     bed_begin(ch_sim_seed(1), masters, 3);
     bed_pass(4 * CH_S);
-    blk_cluster_level_set(&bed.cluster, level);
-    for (size_t i = 0; i < masters; i++)
+    for (size_t i = 0; i < masters; i++) {
+        bed.cluster.masters[i].level = level;
         restart_with(&bed.cluster.masters[i], "trash-keep", "60s");
+    }
     for (size_t i = 0; i < bed.cluster.server_count; i++) {
         blk_cluster_node_set(&bed.cluster.servers[i], "space-reserve-percent", "50");
         restart_with(&bed.cluster.servers[i], "space-reserve-bytes", "4MiB");
@@ -79,15 +75,15 @@ static int seconds_until_trash_has(uint64_t files)
 Test(trash, goes_early_only_from_disks_that_are_about_to_be_full)
 {
     static const struct {
-        const char *level;
+        uint32_t level;
         uint64_t bytes_free;
         bool has_notice;
         int kept_s;
     } cases[] = {
-        { .level = "8", .bytes_free = 5 * RESERVE, .has_notice = false, .kept_s = KEEP_S },
-        { .level = "8", .bytes_free = 3 * RESERVE, .has_notice = true, .kept_s = KEEP_S },
-        { .level = "8", .bytes_free = RESERVE * 3 / 2, .has_notice = true, .kept_s = 10 },
-        { .level = "7", .bytes_free = RESERVE * 3 / 2, .has_notice = false, .kept_s = KEEP_S },
+        { .level = 8, .bytes_free = 5 * RESERVE, .has_notice = false, .kept_s = KEEP_S },
+        { .level = 8, .bytes_free = 3 * RESERVE, .has_notice = true, .kept_s = KEEP_S },
+        { .level = 8, .bytes_free = RESERVE * 3 / 2, .has_notice = true, .kept_s = 10 },
+        { .level = 7, .bytes_free = RESERVE * 3 / 2, .has_notice = false, .kept_s = KEEP_S },
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -114,7 +110,7 @@ Test(trash, goes_early_only_from_disks_that_are_about_to_be_full)
 Test(trash, goes_early_only_after_the_notice_of_the_present_leader)
 {
     for (int restarts = 0; restarts < 2; restarts++) {
-        begin(1, "8");
+        begin(1, ch_program_level());
         bed_do(delete_main, bed_write(FILE_BYTES));
         bed_pass(15 * CH_S);
         leave_free(RESERVE * 3 / 2);
@@ -133,7 +129,7 @@ Test(trash, goes_early_only_after_the_notice_of_the_present_leader)
 Test(trash, keeps_the_files_from_before_a_lag)
 {
     for (int master_lags = 0; master_lags < 2; master_lags++) {
-        begin(3, "8");
+        begin(3, ch_program_level());
         struct bed_file *old = bed_write(1000);
 
         leave_free(RESERVE * 3 / 2);
@@ -158,7 +154,7 @@ Test(trash, room_returns_if_deleted_files_take_enough_of_it)
     enum { FILES = 16, BYTES = 200000 };
     int answers = 0;
 
-    begin(1, "8");
+    begin(1, ch_program_level());
     for (int i = 0; i < FILES; i++)
         bed_write(BYTES);
     bed_pass(5 * CH_S);
@@ -182,7 +178,7 @@ Test(trash, room_returns_if_deleted_files_take_enough_of_it)
 /* Otherwise new blocks would lack the replica on that disk. A little trash holds nobody up. */
 Test(trash, writers_wait_before_it_takes_one_disk_down_to_its_reserve)
 {
-    begin(1, "8");
+    begin(1, ch_program_level());
     struct bed_file *small = bed_write(FILE_BYTES), *large = bed_write(RESERVE);
     struct ch_sim_node *node = bed.cluster.servers[0].node;
 

@@ -1,6 +1,5 @@
 /* A server starts from its index, and the index never lies, whenever the power is cut. */
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "server/store_int.h"
 #include "test.h"
 
@@ -41,12 +40,11 @@ static CH_WAITS void mix_up(struct blk__store *store)
     cr_assert_eq(base_status_drop(blk__store_read(store, 2, 0, 1, &byte)), BASE_DATA_LOSS);
 }
 
-static int store_main(struct ch_env *env, void *level)
+static int store_main(struct ch_env *env, void *arg)
 {
     CH_FIBER_ENTRY();
     struct blk__store_options options = { "/data", 128 << 10, 3, 1 << 20 };
     struct blk__store *store;
-    ch_cell_level_learn(env, base_bytes_str(level));
     cr_assert(!base_failed(blk__store_open(env, &options, &store)));
     trailers_read = store->index.lacking;
     if (task == MIX_UP)
@@ -74,48 +72,48 @@ static bool is_open(void *arg)
 }
 
 /* Returns how many trailers the start has read. */
-static size_t live(enum task what, char *level, ch_time ns)
+static size_t live(enum task what, ch_time ns)
 {
     task = what;
     opened = false;
-    ch_sim_start(node, store_main, level);
+    ch_sim_start(node, store_main, nullptr);
     cr_assert(ch_sim_run(sim, is_open, 0, ch_sim_now(sim) + 60 * CH_S));
     ch_sim_run(sim, 0, 0, ch_sim_now(sim) + ns);
     ch_sim_crash(node);
     return trailers_read;
 }
 
-static void begin(uint64_t seed, char *level)
+static void begin(uint64_t seed, ch_time ns)
 {
     sim = ch_sim_new(seed);
     node = ch_sim_node(sim, "server", "10.0.0.1");
-    live(FILL, level, 11 * CH_S);
+    live(FILL, ns);
 }
 
-Test(store_index, waits_for_level_2_and_is_written_again_when_damaged)
+Test(store_index, is_written_when_missing_or_damaged)
 {
-    begin(1, "1");
-    cr_assert_eq(live(LOOK, "2", 11 * CH_S), BLOCKS);
-    cr_assert_eq(live(LOOK, "2", 0), 0);
+    begin(1, 0);
+    cr_assert_eq(live(LOOK, 11 * CH_S), BLOCKS);
+    cr_assert_eq(live(LOOK, 0), 0);
     ch_sim_disk_flip(node, "/data/index", 40, 2);
-    cr_assert_eq(live(LOOK, "2", 11 * CH_S), BLOCKS);
-    cr_assert_eq(live(LOOK, "2", 0), 0);
+    cr_assert_eq(live(LOOK, 11 * CH_S), BLOCKS);
+    cr_assert_eq(live(LOOK, 0), 0);
     ch_sim_free(sim);
 }
 
 Test(store_index, does_not_vouch_for_the_file_of_another_block)
 {
-    begin(1, "2");
-    cr_assert_eq(live(MIX_UP, "2", 0), 0);
+    begin(1, 11 * CH_S);
+    cr_assert_eq(live(MIX_UP, 0), 0);
     ch_sim_free(sim);
 }
 
 Test(store_index, never_describes_a_replica_that_was_replaced)
 {
     for (int step = 1; step <= 30; step++) {
-        begin((uint64_t)step, "2");
-        live(CHANGE, "1", step * 130 * CH_US); /* a process may hear of the level late */
-        live(LOOK, "2", 0);
+        begin((uint64_t)step, 11 * CH_S);
+        live(CHANGE, step * 130 * CH_US);
+        live(LOOK, 0);
         ch_sim_free(sim);
     }
 }

@@ -46,7 +46,7 @@ static struct world {
     struct blk__store *store;
     struct block blocks[BLOCKS_MAX + 1]; /* by id, from 1 */
     uint64_t block_count, open_from;
-    bool indexed; /* as at feature level 2 */
+    bool indexed; /* the index of trailers is written now and then */
     bool damaged; /* the journal was, at some time */
     bool failing; /* the disk's syncs */
     bool failed;  /* they did, and no start has written the journal's end again since */

@@ -2,8 +2,6 @@
  * it. */
 #include "neighbours.h"
 
-#include "chassis/version.h"
-
 static CH_WAITS struct base_status live(struct neighbours *neighbours, const char *dir)
 {
     struct ch_env *env = ch_fiber_env();
@@ -38,7 +36,6 @@ struct base_status neighbours_start(struct neighbours *neighbours, struct ch_env
                                     ch_time pause)
 {
     *neighbours = (struct neighbours){ .pause = pause };
-    ch_cell_level_learn(env, base_bytes_str("2"));
     ch_gate_init(&neighbours->gate, env, "neighbours");
     BASE_TRY(con_journal_open(env, "data", 128 << 10, &neighbours->journal));
     BASE_TRY(ch_gate_spawn(&neighbours->gate, "neighbour", neighbour, neighbours));

@@ -12,7 +12,7 @@ struct neighbours {
     int started;
 };
 
-/* Raises the feature level to 2. The neighbours rest for `pause` after every few writes. */
+/* The neighbours rest for `pause` after every few writes. */
 struct base_status neighbours_start(struct neighbours *neighbours, struct ch_env *env,
                                     ch_time pause) CH_WAITS BASE_MUST_CHECK;
 /* Closes the journal too. Does nothing when there is none. */

@@ -320,11 +320,6 @@ Test(sim_group, a_founder_that_lost_its_disk_founds_no_second_group)
     world_free(world);
 }
 
-const char *ch_stamp(void)
-{
-    return CH_STAMP_MARK "2 test";
-}
-
 Test(sim_group, a_member_stops_before_a_command_that_it_does_not_know)
 {
     /* The others go on. With a later program it applies all that it has missed. */
@@ -348,13 +343,13 @@ Test(sim_group, a_new_command_waits_for_the_level_of_the_cell)
     struct world *world = world_formed(32, 3);
 
     for (int i = 0; i < world->count; i++)
-        world->members[i].level = 2;
+        world->members[i].level = 8;
     world_run(world, CH_S);
     size_t applied = world_leader(world)->list.count;
     world_run(world, CH_S);
     cr_assert_eq(world_leader(world)->list.count, applied);
     for (int i = 0; i < world->count; i++)
-        ch_cell_level_learn(world->members[i].env, BASE_BYTES_LIT("2"));
+        ch_cell_level_learn(world->members[i].env, BASE_BYTES_LIT("8"));
     world_goes_on(world, CH_S);
     world_end(world);
     world_free(world);

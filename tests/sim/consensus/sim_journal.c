@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "consensus/journal.h"
 #include "seeds.h"
 #include "test.h"
@@ -25,7 +24,6 @@ static struct world {
     struct ch_sim_node *node;
     struct con_journal *journal;
     struct group groups[GROUPS];
-    const char *level;
     uint64_t bytes_max;
     size_t entry_bytes;
     bool restless;   /* stores are closed and removed */
@@ -115,7 +113,6 @@ static int node_main(struct ch_env *env, void *arg)
     CH_FIBER_ENTRY();
     struct ch_gate gate;
 
-    ch_cell_level_learn(env, base_bytes_str(world.level));
     world.journal = NULL;
     if (!world.no_journal &&
         base_status_drop(con_journal_open(env, "data", world.bytes_max, &world.journal)) != BASE_OK)
@@ -131,7 +128,7 @@ static int node_main(struct ch_env *env, void *arg)
 
 static void world_begin(uint64_t seed)
 {
-    world = (struct world){ .sim = ch_sim_new(seed), .level = "2", .entry_bytes = 100 };
+    world = (struct world){ .sim = ch_sim_new(seed), .entry_bytes = 100 };
     world.node = ch_sim_node(world.sim, "node", "10.0.0.1");
     for (int i = 0; i < GROUPS; i++)
         snprintf(world.groups[i].dir, sizeof(world.groups[i].dir), "data/group-%d", i);
@@ -224,18 +221,15 @@ Test(sim_journal, a_group_alone_writes_once)
     cr_assert_eq(world_end(), 0);
 }
 
-Test(sim_journal, old_folders_go_on_and_level_1_needs_no_journal)
+Test(sim_journal, old_folders_go_on_and_then_need_the_journal)
 {
-    /* An upgrade may go back after a crash, to a version that knows no journal. */
     world_begin(1);
-    world.level = "1";
+    world.no_journal = true;
     for (int life = 0; life < 3; life++) {
-        world.no_journal = life != 1;
         live(20, 20, 0);
         all_ended(BASE_OK);
         ch_sim_crash(world.node);
     }
-    world.level = "2";
     world.no_journal = false;
     live(20, 20, 0);
     ch_sim_crash(world.node);

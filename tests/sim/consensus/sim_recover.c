@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "chassis/rpc_client.h"
-#include "chassis/version.h"
 #include "consensus/recover.h"
 #include "group_world.h"
 #include "ok.h"
@@ -94,10 +93,14 @@ static int fill_main(struct ch_env *env, void *arg)
     struct con_store store, neighbour;
     struct ch_gate gate;
 
-    ch_cell_level_learn(env, base_bytes_str(bed.shared ? "2" : "1"));
     OK(con_journal_open(env, "data", 0, &journal));
-    OK(con_store_shared_open(journal, DIR, &store));
-    OK(con_store_shared_open(journal, "data/other", &neighbour));
+    if (bed.shared) {
+        OK(con_store_shared_open(journal, DIR, &store));
+        OK(con_store_shared_open(journal, "data/other", &neighbour));
+    } else {
+        OK(con_store_local_open(env, DIR, &store));
+        OK(con_store_local_open(env, "data/other", &neighbour));
+    }
     ch_gate_init(&gate, env, "stores");
     OK(ch_gate_spawn(&gate, "neighbour", neighbour_fiber, &neighbour));
     OK(ch_gate_spawn(&gate, "store", store_fiber, &store));
@@ -530,38 +533,6 @@ Test(sim_recover, two_old_members_that_form_their_majority_do_not_disturb_the_ne
         world_start(world);
         wipe_and_end(world);
     }
-}
-
-static void join_without_term(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct member *survivor = arg;
-    struct ch_client *client = ch_client_new(ch_fiber_env(), survivor->target, NULL);
-    struct ch_call_options options = { .deadline = ch_in(ch_fiber_env(), CH_S) };
-    Strata__Consensus__V1__JoinRequest request = STRATA__CONSENSUS__V1__JOIN_REQUEST__INIT;
-    Strata__Consensus__V1__JoinReply *reply;
-    struct base_arena arena = { 0 };
-
-    request.group = ch_data_str("group");
-    request.id = 7;
-    request.target = ch_data_str("10.0.0.2:7000");
-    request.member_since = 1000000;
-    OK(ch_client_call(
-        client,
-        &strata__consensus__v1__consensus__service.methods[STRATA__CONSENSUS__V1__CONSENSUS__JOIN],
-        &request, &options, &arena, (void **)&reply));
-    cr_assert_gt(reply->removed_at, request.member_since);
-    base_arena_free(&arena);
-    ch_client_free(client);
-}
-
-Test(sim_recover, an_old_member_of_version_1_1_0_is_told_that_it_was_removed)
-{
-    struct world *world = world_recovered(1);
-
-    ch_sim_do(world->sim, join_without_term, &world->members[0], ch_sim_now(world->sim) + 5 * CH_S);
-    cr_assert_eq(view_of(&world->members[0]).count, 1);
-    world_free(world);
 }
 
 Test(sim_recover, a_recovered_group_can_be_recovered_again)

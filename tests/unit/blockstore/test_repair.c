@@ -127,7 +127,7 @@ static enum blk__standing after(struct blk__reports *reports, bool full,
     struct blk__block block = {
         .length = 50, .sealed = true, .replicas = &replica, .replica_count = 1
     };
-    BLK_PB(HeartbeatRequest) beat = { .server = 7, .full = full };
+    BLK_PB(HeartbeatRequest) beat = { .server = 7, .full = full, .part = full };
     struct blk__heard *heard = blk__reports_begin(reports, 0, &beat);
     if (report.length)
         blk__heard_replica(heard, &report, &block);

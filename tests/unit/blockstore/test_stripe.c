@@ -27,6 +27,7 @@ static void beat(const struct blk__server *server)
     in->bytes_free = w.bytes_free;
     in->disk_failed = w.stuck[id];
     in->full = w.report_all[id] || w.reported[id] != server->block_count;
+    in->part = in->full;
     in->replicas = BASE_NEW_ARRAY(&arena, BLK_PB(ReplicaReport) *, server->block_count);
     for (size_t i = 0; in->full && i < server->block_count; i++) {
         in->replicas[in->n_replicas++] = BLK_NEW(&arena, ReplicaReport, replica_report);

@@ -79,6 +79,7 @@ static void beat(uint64_t server)
     in = { .server = server,
            .bytes_free = 1 << 30,
            .full = disk->report_all,
+           .part = disk->report_all,
            .replicas = reports,
            .gone = gone };
     BLK_PB(HeartbeatReply) out = { 0 };
