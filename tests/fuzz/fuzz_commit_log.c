@@ -4,6 +4,7 @@
 #include "engine/mutation.h"
 #include "fuzz_sim.h"
 #include "log/log_format.h"
+#include "plain_frames.h"
 #include "sstable/change.h"
 
 enum { CHECKSUM_AT = 4, OFFSET_AT = 8, LENGTH_AT = 24, PIECES_AT = 28 };
@@ -105,8 +106,11 @@ static void batch_put(uint64_t number)
                                                    base_buf_bytes(&written.bytes) });
     for (size_t i = 0, pieces = 1 + fuzz_below(3); i < pieces; i++) {
         size_t at = file.len, from = payload.len * i / pieces, to = payload.len * (i + 1) / pieces;
-        tab_frames_put(&file, at, number, fuzz_below(2) ? TAB_FRAME_SNAPPY : TAB_FRAME_RECORDS,
-                       base_bytes(payload.data + from, to - from));
+        struct base_bytes piece = base_bytes(payload.data + from, to - from);
+        if (fuzz_below(2))
+            tab_frames_put(&file, at, number, piece);
+        else
+            plain_frames_put(&file, number, TAB_FRAME_RECORDS, piece);
         base_put_le32(file.data + at + PIECES_AT, i | pieces << 16);
     }
     base_buf_free(&payload);

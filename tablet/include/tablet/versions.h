@@ -26,7 +26,7 @@ struct tab_collected {
 };
 /* Tells all servers of the prefix's rows, each within `timeout`. They keep it in memory, so repeat
  * it now and then. Adds to *collected, also after a failure. UNIMPLEMENTED: the caller must delete
- * old versions itself, because of the service, its feature level, or the table. */
+ * old versions itself, because of the service or the table. */
 struct base_status tab_set_horizon(struct tab_client *client, const struct tab_horizon *horizon,
                                    ch_time timeout,
                                    struct tab_collected *collected) CH_WAITS BASE_MUST_CHECK;

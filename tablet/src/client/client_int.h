@@ -11,7 +11,6 @@ struct tab_client {
     struct tab_owners *owners;
     struct tab_page_server *page_servers; /* by address */
     struct ch_gate gate;                  /* calls that reads share */
-    ch_time writes_plain_until;           /* a server did not know WriteRun */
 };
 
 void tab_page_servers_free(struct tab_client *client) CH_WAITS;

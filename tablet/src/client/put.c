@@ -8,8 +8,6 @@
 #include "put_plain.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
-enum { REFUSED_S = 60 }; /* without runs, after a server that does not know WriteRun */
-
 /* The cells that one server has. */
 struct portion {
     struct tab_client *client;
@@ -59,11 +57,8 @@ static CH_WAITS struct base_status send_run(struct portion *portion, struct base
                        &options, arena, (void **)&reply);
     if (tab_is_refused(&status) || status.code == BASE_DEADLINE_EXCEEDED)
         return status;
-    enum base_code code = base_status_drop(status);
-    if (code == BASE_OK)
+    if (base_status_drop(status) == BASE_OK)
         portion->reply = *reply;
-    else if (code == BASE_UNIMPLEMENTED)
-        client->writes_plain_until = ch_in(client->env, REFUSED_S * CH_S);
     return BASE_STATUS_OK;
 }
 
@@ -106,8 +101,6 @@ static void put_portion(void *arg)
 struct base_status tab_put_cells(struct tab_client *client, const struct tab_put *put,
                                  ch_time deadline)
 {
-    if (ch_now(client->env) < client->writes_plain_until)
-        return tab_plain_put(client, put, deadline);
     struct base_arena arena = { 0 };
     struct base_bytes *rows = BASE_NEW_ARRAY(&arena, struct base_bytes, put->count);
     for (size_t i = 0; i < put->count; i++)

@@ -22,7 +22,6 @@ enum {
     MESSAGE_BYTES_MAX = 32 << 10, /* of the keys of reads that share a call */
     PAGE_KEY_BYTES_MAX = 1 << 20,
     USUAL_PAGE_BYTES = 1 << 20,
-    REFUSED_S = 60, /* before a server without ReadPages or runs is asked again */
 };
 
 /* ---- one page ---- */
@@ -32,7 +31,6 @@ struct tab_page_server {
     char address[TAB_ADDRESS_BYTES];
     struct tab_client *client;
     struct ch_combiner combiner;
-    ch_time refused_until, runs_refused_until;
 };
 
 static CH_WAITS struct base_status send_reads(void *self, struct ch_combined_message *message)
@@ -131,8 +129,6 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
         return NULL;
     op->bytes_max = ch_sim_threshold(client->env, "tablet bytes of a page", 512, op->bytes_max);
     struct tab_page_server *server = server_at(client, address);
-    if (ch_now(client->env) < MAX(server->refused_until, op->run ? server->runs_refused_until : 0))
-        return NULL;
     struct ch_combined call = { .op = &op->base,
                                 .bytes = op->keys.len + op->start.len + op->end.len,
                                 .deadline = ch_context_deadline(deadline),
@@ -142,14 +138,9 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
     const page_t *page = code == BASE_OK ? call.result : NULL;
     if (page && page->too_large)
         *too_large = true;
-    if (page && page->served &&
-        (op->run ? page->run : tab_packed_is_well_formed(ch_bytes_of(page->rows))))
+    if (page && page->served && (op->run || tab_packed_is_well_formed(ch_bytes_of(page->rows))))
         return page;
-    if (page && page->served && op->run)
-        server->runs_refused_until = ch_in(client->env, REFUSED_S * CH_S);
-    else if (code == BASE_UNIMPLEMENTED)
-        server->refused_until = ch_in(client->env, REFUSED_S * CH_S);
-    else if (page ? page->elsewhere : code == BASE_UNAVAILABLE)
+    if (page ? page->elsewhere : code == BASE_UNAVAILABLE)
         tab_owners_forget(client->owners, ch_bytes_of(op->table_name), first);
     ch_sim_probe(client->env, "tablet page not served");
     return NULL;

@@ -209,7 +209,7 @@ static CH_WAITS struct base_status finish(struct work *work, const struct tab_re
                                     work->arena, meta));
         meta->clean_seq = work->job->clean_seq;
         meta->written_us = work->job->now_us;
-        if (meta->deletions && meta->n_contents) /* both need feature level 6 */
+        if (meta->deletions)
             meta->deleted_us = deleted_us(work->job);
         meta->group = work->outputs[i].place.group;
         meta->in_memory = work->outputs[i].place.in_memory;

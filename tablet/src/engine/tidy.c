@@ -225,12 +225,10 @@ static void consider(const struct tab_tidy *tidy, size_t at, struct tab_tidy_pla
         due_s = TAB_UNTOUCHED_S;
     if (age_s >= due_s) {
         take(plan, at, freed);
-    } else if (!meta->n_contents && age_s >= MAX(TAB_TIDY_S, tidy->guess_from_s)) {
+    } else if (!meta->n_contents && age_s >= TAB_TIDY_S) {
         double guess = tab_file_guess_expired(meta, tidy->schema, tidy->now_us);
-        if (!is_enough(guess, 1))
-            return;
-        take(plan, at, guess * own);
-        plan->guessed_s = age_s;
+        if (is_enough(guess, 1))
+            take(plan, at, guess * own);
     }
 }
 

@@ -31,16 +31,14 @@ struct tab_tidy {
     bool pressed;          /* disks or a quota are full, so nothing waits a day or for expiry */
     uint64_t new_bytes;    /* so many beside a group's base are taken for new rows */
     uint64_t hidden_bytes; /* in deleted or superseded rows, if they were measured */
-    int64_t guess_from_s;  /* the age from which tab_file_guess_expired counts */
     size_t count;
     struct tab_tidy_file files[TAB_FILES_MAX];
 };
 struct tab_tidy_plan {
     size_t count; /* 0: nothing to do */
     bool taken[TAB_FILES_MAX];
-    bool expired;      /* the files are deleted unread; else they are merged */
-    double freed;      /* bytes, about */
-    int64_t guessed_s; /* the age of a file that is taken on a guess; 0: none is */
+    bool expired; /* the files are deleted unread; else they are merged */
+    double freed; /* bytes, about */
 };
 
 /* The first rule that fits decides. Each takes at least one file that is TAB_TIDY_S old.

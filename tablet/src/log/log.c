@@ -294,8 +294,7 @@ static CH_WAITS struct base_status append(struct tab_log *log, struct batch *bat
     struct segment *segment = log->segment;
     struct base_buf frames = { 0 };
     uint64_t at = segment->tail, offset = 0;
-    segment->tail += tab_frames_put(&frames, at, batch->number, tab_frames_kind(log->env),
-                                    base_buf_bytes(&batch->payload));
+    segment->tail += tab_frames_put(&frames, at, batch->number, base_buf_bytes(&batch->payload));
     segment->plain_bytes += tab_frames_size(batch->payload.len);
     segment->refs++;
     ch_time deadline = ch_in(log->env, timeout);

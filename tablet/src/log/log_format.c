@@ -4,14 +4,8 @@
 #include <sys/param.h>
 
 #include "base/snappy.h"
-#include "chassis/version.h"
 
 #define FRAME_MAGIC 0x474f4c54u /* "TLOG" */
-
-uint8_t tab_frames_kind(const struct ch_env *env)
-{
-    return ch_cell_level(env) >= 6 ? TAB_FRAME_SNAPPY : TAB_FRAME_RECORDS;
-}
 
 static size_t pieces_of(size_t payload_len)
 {
@@ -24,25 +18,23 @@ size_t tab_frames_size(size_t payload_len)
 }
 
 /* Returns the kind that the frame gets. */
-static uint8_t put_piece(struct base_buf *out, uint8_t kind, struct base_bytes piece)
+static uint8_t put_piece(struct base_buf *out, struct base_bytes piece)
 {
-    if (kind == TAB_FRAME_SNAPPY && base_snappy_put_if_smaller(out, piece))
-        return kind;
+    if (base_snappy_put_if_smaller(out, piece))
+        return TAB_FRAME_SNAPPY;
     base_buf_put_bytes(out, piece);
-    return kind == TAB_FRAME_SNAPPY ? TAB_FRAME_RECORDS : kind;
+    return TAB_FRAME_RECORDS;
 }
 
-size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uint8_t kind,
+size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch,
                       struct base_bytes payload)
 {
     size_t pieces = pieces_of(payload.len), first = out->len;
-    if (kind != TAB_FRAME_SNAPPY)
-        base_buf_reserve(out, tab_frames_size(payload.len));
     for (size_t piece = 0; piece < pieces; piece++) {
         size_t at = piece * TAB_FRAME_PAYLOAD_MAX, start = out->len;
         size_t plain_len = MIN(payload.len - at, TAB_FRAME_PAYLOAD_MAX);
         base_buf_extend(out, TAB_FRAME_HEADER);
-        uint8_t stored_kind = put_piece(out, kind, base_bytes(payload.data + at, plain_len));
+        uint8_t kind = put_piece(out, base_bytes(payload.data + at, plain_len));
         uint8_t *frame = out->data + start;
         size_t len = out->len - start - TAB_FRAME_HEADER;
         base_put_le32(frame, FRAME_MAGIC);
@@ -51,7 +43,7 @@ size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uin
         base_put_le32(frame + 24, (uint32_t)len);
         base_put_le32(frame + 28, (uint32_t)(piece | pieces << 16));
         base_put_le32(frame + 32, 0);
-        frame[36] = stored_kind;
+        frame[36] = kind;
         base_put_le32(frame + 4, base_crc32c(0, frame + 8, TAB_FRAME_HEADER - 8 + len));
     }
     return out->len - first;

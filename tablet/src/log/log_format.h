@@ -6,7 +6,7 @@
  * | payload length u32 | piece u16 | pieces u16 | zero u32 | kind u8 | payload |  (little-endian)
  *   kind 1: a piece of the batch
  *   kind 2: ended the oldest logs. Readers skip it, so it must never get another meaning.
- *   kind 3: a piece of the batch, compressed alone by Snappy; from feature level 6
+ *   kind 3: a piece of the batch, compressed alone by Snappy
  * A batch's pieces, joined, are records, each with its varint length before it:
  * | tablet u64 | first number u64 | kind u8 | body |
  *   kind 1: entries (mutation.h: tab_edit), numbered from the first number on
@@ -34,11 +34,9 @@ enum { TAB_RECORD_ENTRIES = 1, TAB_RECORD_RANGE = 2, TAB_RECORD_FLUSHED = 3, TAB
 enum { TAB_FRAME_FIRST_BYTE = 'T' }; /* of the magic */
 enum { TAB_FRAME_HEADER = 37, TAB_FRAME_PAYLOAD_MAX = 4 << 20 /* also uncompressed */ };
 
-/* The kind of frames that the cluster's feature level allows. */
-uint8_t tab_frames_kind(const struct ch_env *env);
 /* Appends the frames of one batch to `out`, as they will stand at `offset` of the file, and returns
- * their size. TAB_FRAME_SNAPPY becomes TAB_FRAME_RECORDS in a frame that it would not shrink. */
-size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch, uint8_t kind,
+ * their size. Each frame is compressed if that makes it smaller. */
+size_t tab_frames_put(struct base_buf *out, uint64_t offset, uint64_t batch,
                       struct base_bytes payload);
 /* The size of the frames of a payload without compression. They are never larger. */
 size_t tab_frames_size(size_t payload_len);

@@ -15,7 +15,7 @@ struct base_status tab_record_file_add(struct tab_record_file *file,
     }
     tab_record_put(&payload, record);
     file->length += tab_frames_put(tab_outbox_piece(file->outbox), file->length, file->batches++,
-                                   tab_frames_kind(file->env), base_buf_bytes(&payload));
+                                   base_buf_bytes(&payload));
     base_buf_free(&payload);
     return tab_outbox_send(file->outbox, false, file->deadline);
 }

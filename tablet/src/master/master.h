@@ -215,9 +215,6 @@ struct base_status tab_master_tables(struct tab_master *master, const char *pref
                                      ch_time deadline, struct base_arena *arena,
                                      Strata__Tablet__V1__TableMeta ***tables,
                                      size_t *count) CH_WAITS BASE_MUST_CHECK;
-/* FAILED_PRECONDITION: the table has something that the cell's feature level does not allow yet. */
-struct base_status tab_master_check_level(
-    const struct tab_master *master, const Strata__Tablet__V1__TableMeta *table) BASE_MUST_CHECK;
 /* A number that no table has had. */
 struct base_status tab_master_new_number(struct tab_master *master, ch_time deadline,
                                          uint64_t *number) CH_WAITS BASE_MUST_CHECK;

@@ -6,7 +6,6 @@
 
 #include "chassis/log.h"
 #include "chassis/scaling.h"
-#include "chassis/version.h"
 #include "master/admin/master_resource.h"
 #include "metadata/hidden_keys.h"
 #include "placing/plan.h"
@@ -143,7 +142,6 @@ static struct tab_plan plan_next(struct tab_master *master, bool scaling)
     uint64_t *kept = base_calloc(master->tables.count + 1, sizeof(*kept));
     struct tab_plan_rules rules = { .now = ch_now(master->env),
                                     .measured = ch_now(master->env) >= master->measured,
-                                    .may_reshape = ch_cell_level(master->env) >= 2,
                                     .cold_for = config->merge_after,
                                     .slack_bytes = config->balance_bytes,
                                     .kept = kept,

@@ -3,7 +3,6 @@
  * commit point of its creation and of its deletion. A pass completes what was begun
  * (master_pass.c). */
 
-#include "chassis/version.h"
 #include "master.h"
 #include "master/admin/master_admin.h"
 #include "master/admin/master_quota.h"
@@ -33,23 +32,6 @@ struct base_status tab_master_tables(struct tab_master *master, const char *pref
 }
 
 /* ---- writing them ---- */
-
-struct base_status tab_master_check_level(const struct tab_master *master, const table_meta *table)
-{
-    const char *newest = table->backup_policy    ? "an automated backup policy"
-                         : table->row_key_schema ? "a row key schema"
-                         : table->tiered_storage ? "tiered storage"
-                                                 : NULL;
-    if (newest)
-        return ch_level_needed(master->env, 4, newest);
-    const char *what = table->n_views  ? "an authorized view"
-                       : table->micros ? "microsecond granularity"
-                                       : NULL;
-    for (size_t i = 0; i < table->n_families; i++)
-        if (table->families[i]->aggregate)
-            what = "an aggregate family";
-    return what ? ch_level_needed(master->env, 2, what) : BASE_STATUS_OK;
-}
 
 static CH_WAITS struct base_status write_table(struct tab_master *master, const table_meta *table,
                                                struct tab_meta_row *row, bool create,
@@ -208,7 +190,6 @@ struct base_status tab_master_change_record(struct tab_master *master, struct ba
         BASE_TRY(change(self, *table, arena, &keep));
         if (keep)
             return BASE_STATUS_OK;
-        BASE_TRY(tab_master_check_level(master, *table));
         struct base_status status = (*table)->deleted
                                         ? tab_metadata_delete(master->metadata, &row, deadline)
                                         : write_table(master, *table, &row, false, deadline);

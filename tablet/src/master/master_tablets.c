@@ -1,6 +1,5 @@
 /* master_tablets.c: strata.tablet.v1.Tabletmaster: splitting, merging, moving and listing tablets,
  * for the `strata` command and tests. */
-#include "chassis/version.h"
 #include "master.h"
 #include "master/backup/backup.h"
 #include "metadata/hidden_keys.h"
@@ -234,7 +233,6 @@ static CH_WAITS struct base_status on_merge(void *self, struct ch_call *call, co
     struct base_arena *arena = ch_call_arena(call);
     ch_time deadline = tab_admin_deadline(master, call);
     struct base_status status;
-    BASE_TRY(ch_level_needed(master->env, 2, "merging tablets"));
     *reply = CH_MESSAGE(arena, Strata__Tablet__V1__MergeTabletsReply,
                         strata__tablet__v1__merge_tablets_reply);
     do
@@ -287,7 +285,6 @@ static CH_WAITS struct base_status on_set_locality(void *self, struct ch_call *c
     const Strata__Tablet__V1__SetLocalityRequest *request = message;
     ch_time deadline = tab_admin_deadline(master, call);
     BASE_TRY(tab_master_check(master));
-    BASE_TRY(ch_level_needed(master->env, 2, "a locality group"));
     BASE_TRY(tab_master_change_table(master, ch_bytes_of(request->table), relocate, (void *)request,
                                      deadline, ch_call_arena(call),
                                      (Strata__Tablet__V1__TableMeta **)reply));

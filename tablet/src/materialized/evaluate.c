@@ -126,7 +126,7 @@ struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab
 {
     struct tab_mview_plan *plan = view->plan;
     struct sql_work *work = &plan->query->work;
-    struct part part = { .bytes_max = view->long_rows ? TAB_PART_MAX : TAB_SHORT_ROW_MAX / 2 };
+    struct part part = { .bytes_max = TAB_PART_MAX };
     base_status_drop(reset(plan)); /* a group may have been given up */
     sql_feed(plan->query, row);
     for (uint64_t effort = 0; sql_step(plan->query) == SQL_BUSY; give_way()) {
@@ -134,17 +134,14 @@ struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab
         if (effort > ROW_EFFORT_MAX)
             sql_spend(work, effort);
     }
-    for (size_t weight = 0, stored = 0; first_result(plan) && !sql_failed(work); give_way()) {
+    for (size_t stored = 0; first_result(plan) && !sql_failed(work); give_way()) {
         reuse_arena(work, plan->group);
         base_buf_clear(&part.value.bytes);
         (plan->grouped ? take_group : take_index_row)(plan, &part);
         base_buf_put_lenbytes(parts, base_buf_bytes(&part.key));
         base_buf_put_lenbytes(parts, base_buf_bytes(&part.value.bytes));
-        weight +=
-            tab_part_weight(row->key, base_buf_bytes(&part.key), base_buf_bytes(&part.value.bytes));
         stored += 2 + part.key.len + (plan->grouped ? part.value.bytes.len : sizeof(uint64_t));
-        if (view->long_rows ? stored > TAB_STORED_PARTS_MAX || parts->len > TAB_PARTS_MAX
-                            : weight > TAB_SHORT_ROW_MAX)
+        if (stored > TAB_STORED_PARTS_MAX || parts->len > TAB_PARTS_MAX)
             sql_fail(work, BASE_RESOURCE_EXHAUSTED,
                      "The row gives too many or too large results for a materialized view");
     }

@@ -22,14 +22,11 @@ enum {
     TAB_PART_MAX = 14 << 20,
     TAB_STORED_PARTS_MAX = 6 << 20, /* in which an index has fingerprints for its entries */
     TAB_GROUP_MAX = 1 << 20,
-    /* Of all writes that a short row causes. Servers before level 7 make them in one batch. */
-    TAB_SHORT_ROW_MAX = 4 << 20,
 };
 
 struct tab_mview {
     bool grouped;                 /* otherwise it is an index */
     bool has_members;             /* some aggregate cannot always take a part out */
-    bool long_rows;               /* the caller sets this to lift TAB_SHORT_ROW_MAX */
     const struct tab_span *spans; /* no other rows contribute */
     size_t span_count;
     const Google__Bigtable__V2__RowFilter *filter; /* see sql_lasting_filter */
@@ -52,10 +49,9 @@ void tab_mview_close(struct tab_mview *view);
 struct base_status tab_mview_contribute(struct tab_mview *view, const struct tab_row *row,
                                         struct base_buf *parts) CH_WAITS BASE_MUST_CHECK;
 /* At least the bytes that are written for a part, apart from its group's totals. */
-static inline size_t tab_part_weight(struct base_bytes row, struct base_bytes key,
-                                     struct base_bytes value)
+static inline size_t tab_part_weight(struct base_bytes key, struct base_bytes value)
 {
-    return 100 + 2 * row.len + 4 * key.len + 2 * value.len;
+    return 100 + 4 * key.len + 2 * value.len;
 }
 
 /* ---- one group at a time ---- */

@@ -106,7 +106,7 @@ static struct tab_plan shed(const struct view *view, const struct tab_host *busy
         if (tablet->report.load > most && tablet->report.divisible && relief > relief_of(hot))
             hot = tablet;
     }
-    if (hot && view->rules->may_reshape && relief_of(fits) < most / 4)
+    if (hot && relief_of(fits) < most / 4)
         return (struct tab_plan){ TAB_SPLIT, "load", hot, .by_load = true };
     return (struct tab_plan){
         fits ? TAB_MOVE : TAB_STAY, "load", fits, to, .by_load = true, .relieves = true
@@ -247,7 +247,7 @@ struct tab_plan tab_plan_next(const struct tab_atlas *atlas, const struct tab_pl
         return plan;
     if (!plan.step)
         plan = to_door(&view);
-    if (!plan.step && rules->may_reshape && rules->cold_for)
+    if (!plan.step && rules->cold_for)
         plan = merge(&view);
     return plan.step ? plan : even_out(&view);
 }

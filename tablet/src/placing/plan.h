@@ -18,7 +18,6 @@
 struct tab_plan_rules {
     ch_time now;
     bool measured;        /* the servers' figures already show the last step by load */
-    bool may_reshape;     /* splits and merges are allowed */
     ch_time cold_for;     /* before a merge; 0: never */
     uint64_t slack_bytes; /* each tablet counts a 64th of it more, for its memtable */
     const uint64_t *kept; /* tables whose tablets are not merged */

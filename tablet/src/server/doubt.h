@@ -14,7 +14,7 @@ struct tab_doubt {
     bool reading;
 };
 
-/* 0 is ignored: the caller is no master, or one of version 0.2.0. */
+/* 0 is ignored: the caller is no master. */
 void tab_doubt_hear(struct tab_server *server, uint64_t number);
 
 #endif

@@ -97,8 +97,7 @@ static CH_WAITS void put_frames(struct sort *sort, struct base_bytes records)
         while (records.len && batch.len - records.len < BATCH_BYTES)
             BASE_ASSERT(base_take_lenbytes(&records, &record));
         batch.len -= records.len;
-        sort->tail += tab_frames_put(&sort->frames, sort->tail, ++sort->batches,
-                                     tab_frames_kind(sort->server->env), batch);
+        sort->tail += tab_frames_put(&sort->frames, sort->tail, ++sort->batches, batch);
         ch_yield_if_long();
     }
 }

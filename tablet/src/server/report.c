@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/version.h"
 #include "internal.h"
 #include "tablet/tablet.h"
 
@@ -22,8 +21,7 @@ uint64_t tab_server_split_bytes(const struct tab_server *server, const struct ta
 {
     if (tablet->table != TAB_TABLE_METADATA)
         return server->config->split_bytes;
-    return tablet->is_root || ch_cell_level(server->env) < 2 ? 0
-                                                             : server->config->metadata_split_bytes;
+    return tablet->is_root ? 0 : server->config->metadata_split_bytes;
 }
 
 /* The loop's busy time is shared out among the tablets by their requests. */

@@ -3,7 +3,7 @@
  *
  *   change = 00 00 time(be64) ordered(row key) ~seq     value: the entries that were written
  *
- * From level 6, a table that has only an inner stream (ADR 0052) keeps a note in place of the
+ * A table that has only an inner stream (ADR 0052) keeps a note in place of the
  * entries: 00, and then 01 if they may have uncovered versions, or else 00.
  *
  * No key of key.h begins with 00 00. A row never has two changes of one time. No waits. */

@@ -5,7 +5,6 @@
 #include "bloom.h"
 #include "chassis/offload.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "contents.h"
 #include "key.h"
 #include "log/outbox.h"
@@ -150,7 +149,7 @@ struct base_status tab_sstable_finish(struct tab_sstable_writer *writer, ch_time
     strata__tablet__v1__sstable_meta__init(meta);
     meta->path = ch_data_str(base_arena_strdup(arena, writer->path));
     meta->length = writer->length;
-    meta->checksum = ch_cell_level(writer->env) >= 5 ? writer->checksum : 0;
+    meta->checksum = writer->checksum;
     meta->first_row = ch_data_of(base_bytes_dup(arena, base_buf_bytes(&writer->first_row_plain)));
     meta->last_row = ch_data_of(base_bytes_dup(
         arena, writer->entries
@@ -164,11 +163,8 @@ struct base_status tab_sstable_finish(struct tab_sstable_writer *writer, ch_time
     meta->deletions = writer->deletions;
     meta->rows = writer->rows.len / sizeof(uint64_t);
     tab_contents_finish(&writer->contents, arena, meta);
-    if (ch_cell_level(writer->env) < 6)
-        meta->n_contents = 0;
-    else
-        meta->row_sketch = ch_data_of(
-            tab_row_sketch((const uint64_t *)(const void *)writer->rows.data, meta->rows, arena));
+    meta->row_sketch = ch_data_of(
+        tab_row_sketch((const uint64_t *)(const void *)writer->rows.data, meta->rows, arena));
     return BASE_STATUS_OK;
 }
 

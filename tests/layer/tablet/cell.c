@@ -10,6 +10,7 @@
 #include "chassis/version.h"
 #include "compactor/compactor.h"
 #include "master/master.h"
+#include "metadata/metadata.h"
 #include "server/server.h"
 #include "strata/tablet/v1/tablet.strata.h"
 
@@ -288,4 +289,56 @@ struct base_status cell_split(struct cell *cell, const char *row, ch_time patien
                   cell_in(cell, patience), &arena, &reply);
     base_arena_free(&arena);
     return status;
+}
+
+/* ---- old data ---- */
+
+static void restart_server_at(struct cell *cell, struct base_bytes address)
+{
+    for (struct cell_node *at = cell->servers; at < cell->servers + cell->server_count; at++) {
+        if (!base_bytes_eq_str(address, at->address) || !ch_sim_running(at->node))
+            continue;
+        ch_sim_kill(at->node);
+        cell_start(at);
+    }
+}
+
+size_t cell_make_files_old(struct cell *cell, const char *table)
+{
+    struct ch_naming *naming = cell_naming(cell);
+    struct tab_metadata *metadata = tab_metadata_new(ch_sim_tester_env(cell->sim), naming, "local");
+    struct base_arena arena = { 0 };
+    Strata__Tablet__V1__TableMeta *schema;
+    Strata__Tablet__V1__TabletMeta **tablets;
+    struct tab_meta_row *rows;
+    size_t count = 0, changed = 0;
+    ch_time deadline = cell_in(cell, 30 * CH_S);
+    struct base_status status =
+        tab_meta_get_table(metadata, base_bytes_str(table), deadline, &arena, &schema, nullptr);
+    if (!base_failed(status))
+        status =
+            tab_meta_list_tablets(metadata, schema->id, deadline, &arena, &tablets, &rows, &count);
+    if (base_status_drop(status) != BASE_OK)
+        count = 0;
+    for (size_t t = 0; t < count; t++) {
+        for (size_t i = 0; i < tablets[t]->n_files; i++) {
+            Strata__Tablet__V1__SstableMeta *file = tablets[t]->files[i];
+            file->checksum = 0;
+            file->n_contents = 0;
+            file->deleted_us = 0;
+            file->row_sketch = ch_data_str("");
+            file->marks = nullptr;
+            BASE_ASSERT(ch_message_level(&file->base) < 5);
+        }
+        if (!tablets[t]->n_files ||
+            base_status_drop(tab_meta_put_tablet(metadata, tablets[t], rows[t].version, false,
+                                                 deadline)) != BASE_OK)
+            continue;
+        changed += tablets[t]->n_files;
+        restart_server_at(cell, ch_bytes_of(tablets[t]->address));
+    }
+    base_arena_free(&arena);
+    tab_metadata_free(metadata);
+    ch_naming_free(naming);
+    return changed;
 }

@@ -76,5 +76,9 @@ struct base_status cell_call(struct cell *cell, size_t server, const struct ch_m
                              void **reply) CH_WAITS BASE_MUST_CHECK;
 struct base_status cell_split(struct cell *cell, const char *row,
                               ch_time patience) CH_WAITS BASE_MUST_CHECK;
+/* Gives a table's files the records that they had below level 5, which lack a checksum, contents
+ * and marks. The servers of their tablets are restarted, to read them. A tablet whose record
+ * changes meanwhile is left out. Returns the number of files. */
+size_t cell_make_files_old(struct cell *cell, const char *table) CH_WAITS;
 
 #endif

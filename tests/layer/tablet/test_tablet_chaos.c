@@ -396,8 +396,6 @@ static void one_seed(uint64_t seed)
                                          NULL };
     struct chaos *chaos = calloc(1, sizeof(*chaos));
     chaos->cell = cell_new(seed, 4, 2, small);
-    if (__builtin_parityll(seed)) /* with compressed logs */
-        chaos->cell->level = "6";
     for (struct cell_node *master = chaos->cell->masters; master < chaos->cell->masters + 2;
          master++) {
         master->argv[master->argc++] = "--sweep-interval=1s";

@@ -1,5 +1,4 @@
 /* The checker of tables names the rows that cannot be read, and reads all others. */
-#include "chassis/version.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "placing/story.h"
 #include "tablet/checker.h"
@@ -105,7 +104,6 @@ static CH_WAITS void damaged_view(void)
                                         .methods[STRATA__TABLET__V1__TABLETMASTER__MOVE_TABLET];
     damaged_table = CELL_INSTANCE "/materializedViews/v";
     advice = "delete the materialized view";
-    ch_cell_level_learn(cell->masters[0].env, BASE_BYTES_LIT("6"));
     store();
     OK(ask_master(create,
                   request_of(create, "{'parent':'" CELL_INSTANCE

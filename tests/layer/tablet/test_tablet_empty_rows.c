@@ -1,6 +1,5 @@
 /* Scans remember the ranges in which they have found no live cell. That must never hide a cell from
  * a later scan, whatever has made the rows seem empty. */
-#include "chassis/version.h"
 #include "model/ask.h"
 #include "placing/story.h"
 
@@ -118,7 +117,6 @@ IN_BOTH_DIRECTIONS(dropped_rows_stay_away_although_they_had_expired)
 /* The scan leaves out the file with the only row that is not deleted. */
 static CH_WAITS void scan_without_a_file(const char *fields, int live_row)
 {
-    ch_cell_level_learn(cell->servers[0].env, BASE_BYTES_LIT("6"));
     mutate(live_row, live_row + 1, SET("g", 1000));
     flush();
     mutate(0, DEAD / 2, DELETE);

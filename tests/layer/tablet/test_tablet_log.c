@@ -1,9 +1,9 @@
 /* The commit log of a tabletserver when blockstore fails it, on the simulated world. */
 #include <sys/param.h>
 
-#include "chassis/version.h"
 #include "log/log_format.h"
 #include "placing/story.h"
+#include "plain_frames.h"
 
 static CH_WAITS void write_within(int from, int to, ch_time most)
 {
@@ -75,7 +75,9 @@ static void batch_put(uint8_t kind, char name, size_t len)
     struct base_buf payload = { 0 };
     struct base_bytes body = base_bytes(memset(base_arena_alloc(&arena, len), name, len), len);
     tab_record_put(&payload, &(struct tab_record){ 1, len, TAB_RECORD_ENTRIES, body });
-    size_t size = tab_frames_put(&frames, frames.len, name, kind, base_buf_bytes(&payload));
+    size_t size = kind == TAB_FRAME_SNAPPY
+                      ? tab_frames_put(&frames, frames.len, name, base_buf_bytes(&payload))
+                      : plain_frames_put(&frames, name, kind, base_buf_bytes(&payload));
     cr_assert_eq(size < len, kind == TAB_FRAME_SNAPPY);
     base_buf_free(&payload);
 }
@@ -157,13 +159,13 @@ Test(tablet_log, an_unknown_frame_is_an_error)
 }
 
 /* Writes 400 kB, which must fill several segments. Returns the bytes that were stored. */
-static CH_WAITS uint64_t stored_at(const char *level, int first_row)
+static CH_WAITS uint64_t stored_of(bool is_random, int first_row)
 {
-    static const uint8_t value[20000];
+    static uint8_t value[20000];
     uint64_t bytes = blk_double_counts().appended_bytes;
     uint64_t segments = counted("strata_tablet_log_segments_total");
-    cell->level = level;
-    ch_cell_level_learn(cell->servers[0].env, base_bytes_str(level));
+    for (size_t i = 0; i < sizeof(value); i++)
+        value[i] = is_random ? (uint8_t)ch_random(env) : 0;
     for (int row = first_row; row < first_row + 20; row++)
         OK(cell_set(client, key_of(row), "q", 1000, base_bytes(value, sizeof(value)),
                     ch_in(env, CH_S)));
@@ -171,18 +173,17 @@ static CH_WAITS uint64_t stored_at(const char *level, int first_row)
     return blk_double_counts().appended_bytes - bytes;
 }
 
-static CH_WAITS void level_rises(void)
+static CH_WAITS void random_then_zeros(void)
 {
-    cr_assert_gt(stored_at("5", 0), 400000);
-    cr_assert_lt(stored_at("6", 20), 40000);
+    cr_assert_gt(stored_of(true, 0), 400000);
+    cr_assert_lt(stored_of(false, 20), 40000);
     ch_sim_crash(cell->servers[0].node);
     cell_start(&cell->servers[0]);
     cr_assert_eq(row_count(30 * CH_S), 40);
 }
 
-/* Older servers would skip compressed frames. A segment holds no more records with compression than
- * without, so a replay takes no longer. */
-Test(tablet_log, is_compressed_from_level_6)
+/* A segment holds no more records with compression than without, so a replay takes no longer. */
+Test(tablet_log, is_compressed_where_that_helps)
 {
-    story_run_on(1, level_rises, 6, FLAGS("--log-segment-bytes=128KiB"), NULL);
+    story_run_on(1, random_then_zeros, 6, FLAGS("--log-segment-bytes=128KiB"), NULL);
 }

@@ -4,7 +4,6 @@
 
 #include "chassis/rpc_client.h"
 #include "chassis/sync.h"
-#include "chassis/version.h"
 #include "tablet/client_chunks.h"
 #include "placing/story.h"
 
@@ -295,9 +294,6 @@ static CH_WAITS void single_rows(void)
     set_all(1, 1);
     OK(cell_set(client, "large", "q", 1000, base_bytes(value, LARGE_BYTES),
                 cell_in(cell, 20 * CH_S)));
-    cr_assert_eq(read_at_both("row001", "", 450), 0, "a server of level 3 has no ReadRow");
-    for (size_t server = 0; server < 2; server++)
-        ch_cell_level_learn(cell->servers[server].env, BASE_BYTES_LIT("4"));
     cr_assert_eq(read_at_both("row001", "", 450), 1);
     cr_assert_eq(read_at_both("row001", ",'reversed':true,'rowsLimit':1", 450), 1);
     cr_assert_eq(read_at_both("row001", ",'filter':{'cellsPerRowLimitFilter':2}", 300), 1);
@@ -308,8 +304,8 @@ static CH_WAITS void single_rows(void)
     cr_assert_eq(read_at_both("row001", "", 450), 1);
 }
 
-/* From level 4 a read of one row is passed on in a unary call, and gives the same answer as at the
- * row's own server. A large row, and a read that asks for statistics, take the stream. */
+/* A read of one row is passed on in a unary call, and gives the same answer as at the row's own
+ * server. A large row, and a read that asks for statistics, take the stream. */
 Test(tablet_read, a_single_row_is_passed_on_without_a_stream)
 {
     story_run_on(2, single_rows, 1, NULL, NULL);

@@ -1,7 +1,6 @@
 /* A rewrite sees only a part of its tablet. What it drops as garbage must not leave an overwritten
  * value or a part of an aggregate to reappear, and must not be live by a write that it does not
  * see. Each story has one column in one row. Long times pass by jumps of the server's clock. */
-#include "chassis/version.h"
 #include "model/ask.h"
 #include "placing/story.h"
 
@@ -39,8 +38,6 @@ static CH_WAITS void set_rule(const char *rule)
 static CH_WAITS void begin(const char *rule, bool sums)
 {
     const char *sum = "{'aggregateType':{'inputType':{'int64Type':{}},'sum':{}}}";
-    ch_cell_level_learn(cell->servers[0].env, BASE_BYTES_LIT("6"));
-    ch_cell_level_learn(cell->compactor.env, BASE_BYTES_LIT("6"));
     modify(TEXT("{'id':'c','create':{'gcRule':%s,'valueType':%s}},{'id':'p','create':{}}", rule,
                 sums ? sum : "null"));
     begun_s = ch_wall_us(env) / 1000000;

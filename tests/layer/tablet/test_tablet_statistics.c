@@ -1,5 +1,4 @@
 /* A table's statistics stay near the truth wherever its cells are, and cost no scan. */
-#include "chassis/version.h"
 #include "placing/story.h"
 #include "strata/tablet/v1/statistics.strata.h"
 
@@ -45,13 +44,6 @@ static CH_WAITS void modify(const char *change)
                base_arena_printf(&arena, "{'name':'" CELL_TABLE "','modifications':[%s]}", change));
 }
 
-/* Files record their contents from this level on. */
-static void raise_level(void)
-{
-    for (size_t i = 0; i < SERVERS; i++)
-        ch_cell_level_learn(cell->servers[i].env, BASE_BYTES_LIT("6"));
-}
-
 #define STORY(name)                     \
     static CH_WAITS void name(void);    \
     Test(tablet_statistics, name)       \
@@ -62,7 +54,6 @@ static void raise_level(void)
 
 STORY(memtables_and_files_count_alike)
 {
-    raise_level();
     modify("{'id':'g','update':{'gcRule':{'maxNumVersions':2}}}");
     mutate(0, 100, 1, SET("f", 0));
     mutate(0, 200, 2, SET("g", 2000) "," SET("g", 5000));
@@ -83,7 +74,6 @@ STORY(memtables_and_files_count_alike)
 
 STORY(a_row_in_several_files_or_tablets_counts_once)
 {
-    raise_level();
     mutate(0, ROWS, 2, SET("f", 1000));
     flush();
     uint64_t reads = counted("strata_tablet_file_bytes_read_total");
@@ -102,7 +92,6 @@ STORY(a_row_in_several_files_or_tablets_counts_once)
 
 STORY(deletions_and_garbage_rules_make_dead_cells)
 {
-    raise_level();
     mutate(0, 1000, 1, SET("f", 1000) "," SET("g", 1000));
     flush();
     mutate(0, 1000, 10, "{'deleteFromFamily':{'familyName':'f'}}");
@@ -115,7 +104,6 @@ STORY(deletions_and_garbage_rules_make_dead_cells)
 
 STORY(the_files_of_a_silent_server_count)
 {
-    raise_level();
     int other = server_of(tablets_of("")->tablets[0]) == 1 ? 2 : 1;
     mutate(0, 100, 1, SET("f", 1000));
     flush();

@@ -1,6 +1,5 @@
 /* Compactions write bytes only where that frees enough, and garbage still leaves the disks without
  * further writes. Long times pass by jumps of the server's clock. */
-#include "chassis/version.h"
 #include "engine/compaction.h"
 #include "metadata/metadata_key.h"
 #include "model/ask.h"
@@ -63,8 +62,6 @@ static CH_WAITS void set_rule(const char *rule)
 /* Family f gets the rule, and p keeps its cells for ever. */
 static CH_WAITS void begin(const char *rule)
 {
-    ch_cell_level_learn(cell->servers[0].env, BASE_BYTES_LIT("6"));
-    ch_cell_level_learn(cell->compactor.env, BASE_BYTES_LIT("6"));
     set_rule(rule);
     modify("p", "'create':{}");
 }
@@ -355,17 +352,18 @@ AT_ONE_SIZE(batches_of_appends_to_wide_rows_do_not_merge_the_tablet_each_time)
     EXPECT(.stored = 100, .rewritten = 500);
 }
 
-AT_ONE_SIZE(files_without_a_record_are_rewritten_ever_less_often_until_they_get_one)
+/* The guess that its cells have expired is wrong, but the new file has a record. */
+AT_ONE_SIZE(a_file_without_a_record_is_rewritten_once)
 {
-    set_rule(AGE(1));
+    begin(AGE(1));
     put(0, n, "f", 100 * DAY, VALUE);
     flush();
-    idle(30, 20);
-    EXPECT(.stored = 100, .rewritten = 305);
+    cr_assert_eq(cell_make_files_old(cell, CELL_TABLE), 1);
     cr_assert_eq(tablet()->files[0]->n_contents, 0);
-    begin(AGE(1));
-    idle(5, 2 * DAY);
+    idle(30, 20);
     EXPECT(.stored = 100, .rewritten = 100);
+    idle(5, 2 * DAY);
+    EXPECT(.stored = 100, .rewritten = 0);
     cr_assert_eq(tablet()->files[0]->contents[0]->cells, SMALL);
 }
 

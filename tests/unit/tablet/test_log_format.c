@@ -14,7 +14,7 @@ Test(log_format, frames)
 {
     struct base_buf out = { 0 };
     struct tab_frame frame;
-    tab_frames_put(&out, 1000, 7, TAB_FRAME_RECORDS, BASE_BYTES_LIT("payload"));
+    tab_frames_put(&out, 1000, 7, BASE_BYTES_LIT("payload"));
     cr_assert_eq(out.len, tab_frames_size(7));
     cr_assert_eq(tab_frame_parse(base_buf_bytes(&out), 1000, &frame), TAB_FRAME_GOOD);
     cr_assert_eq(frame.batch, 7);
@@ -37,8 +37,10 @@ Test(log_format, large_payloads_are_cut)
 {
     size_t len = TAB_FRAME_PAYLOAD_MAX * 2 + 5;
     struct base_buf out = { 0 };
-    uint8_t *payload = calloc(1, len);
-    tab_frames_put(&out, 0, 3, TAB_FRAME_RECORDS, base_bytes(payload, len));
+    uint8_t *payload = malloc(len);
+    for (size_t i = 0; i < len; i++)
+        payload[i] = (uint8_t)random(); /* It must not shrink by compression. */
+    tab_frames_put(&out, 0, 3, base_bytes(payload, len));
     cr_assert_eq(out.len, tab_frames_size(len));
     size_t at = 0, total = 0;
     for (int piece = 0; piece < 3; piece++) {

@@ -62,11 +62,9 @@ static enum tab_step step(struct world *world)
     }
     tab_atlas_order(&atlas);
     tab_atlas_learn_doors(&atlas, atlas.hosts, &reports[0]);
-    struct tab_plan plan =
-        tab_plan_next(&atlas, &(struct tab_plan_rules){ .measured = true,
-                                                        .may_reshape = true,
-                                                        .slack_bytes = 1 << 30,
-                                                        .scaling = world->small });
+    struct tab_plan plan = tab_plan_next(
+        &atlas, &(struct tab_plan_rules){
+                    .measured = true, .slack_bytes = 1 << 30, .scaling = world->small });
     if (plan.step == TAB_MOVE)
         world->tablets[plan.tablet->report.id].host = atoi(plan.to->server);
     tab_atlas_free(&atlas);

@@ -2,7 +2,6 @@
  * record keeps what its owner asked for: the location, and the number of nodes or the limits
  * between which it may change. */
 #include "master/backup/backup.h"
-#include "chassis/version.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "master_resource.h"
 
@@ -127,11 +126,10 @@ static struct base_status name_cluster(void *self, Strata__Tablet__V1__TableMeta
 struct base_status tab_set_cluster(struct tab_admin *admin, Strata__Tablet__V1__TableMeta *table)
 {
     cluster **clusters;
-    size_t count = 0;
+    size_t count;
     bool same;
-    if (ch_cell_level(admin->master->env) >= 4)
-        BASE_TRY(stored_clusters(admin, tab_name_head(ch_bytes_of(table->name), TAB_INSTANCE_PARTS),
-                                 &clusters, &count));
+    BASE_TRY(stored_clusters(admin, tab_name_head(ch_bytes_of(table->name), TAB_INSTANCE_PARTS),
+                             &clusters, &count));
     return name_cluster(count ? clusters[0] : NULL, table, admin->arena, &same);
 }
 
@@ -140,8 +138,6 @@ struct base_status tab_clusters_changed(struct tab_admin *admin, struct base_byt
     Strata__Tablet__V1__TableMeta **tables, *table;
     cluster **clusters;
     size_t count, table_count;
-    if (ch_cell_level(admin->master->env) < 4)
-        return BASE_STATUS_OK;
     BASE_TRY(stored_clusters(admin, instance, &clusters, &count));
     BASE_TRY(tab_master_tables(admin->master,
                                base_arena_printf(admin->arena, "%.*s/", BASE_FMT(instance)),

@@ -2,7 +2,6 @@
  * It is compiled when it is written, and again by each query that reads it (catalog/catalog.h).
  * Like a table, it may be in an instance that was never created. */
 #include "catalog/catalog.h"
-#include "chassis/version.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "master_quota.h"
 #include "master_resource.h"
@@ -79,7 +78,6 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
         GOOGLE__BIGTABLE__ADMIN__V2__CREATE_LOGICAL_VIEW_METADATA__INIT;
     struct base_bytes parent = ch_bytes_of(request->parent),
                       id = ch_bytes_of(request->logical_view_id);
-    BASE_TRY(ch_level_needed(admin->master->env, 5, "CreateLogicalView"));
     BASE_TRY(tab_check_parent(parent));
     BASE_TRY(tab_check_id("logical_view_id", id, LOGICAL_VIEW_ID_MAX));
     if (!request->logical_view)

@@ -1,6 +1,5 @@
 /* master_stream.c: a table's change_stream_config (see master_admin.h). */
 #include "chassis/clock.h"
-#include "chassis/version.h"
 #include "master/backup/backup.h"
 #include "master_admin.h"
 #include "metadata/schema.h"
@@ -25,7 +24,6 @@ struct base_status tab_set_stream(struct tab_admin *admin, table_meta *table,
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'change_stream_config.retention_period' : must be "
                                 "at least 1 day and at most 7 days");
-    BASE_TRY(ch_level_needed(env, 2, "a change stream"));
     if (table->stream) {
         table->stream->kept_from_us = tab_stream_horizon_us(table->stream, ch_expiry_us(env));
     } else {

@@ -101,7 +101,6 @@ static CH_WAITS struct base_status create(
     struct tab_master *master = admin->master;
     table_meta table;
     BASE_TRY(plan_table(master->env, request, mark.len > 0, admin->arena, &table));
-    BASE_TRY(tab_master_check_level(master, &table));
     if (table.n_splits)
         table.presplit_us = ch_wall_us(master->env);
     if (request->table)

@@ -5,7 +5,6 @@
 #include "backup.h"
 #include "base/search.h"
 #include "chassis/clock.h"
-#include "chassis/version.h"
 #include "deletion.h"
 #include "master/admin/master_quota.h"
 #include "metadata/times.h"
@@ -155,7 +154,6 @@ static CH_WAITS struct base_status undelete(struct tab_admin *admin, struct base
     Strata__Tablet__V1__RestoreMeta from = STRATA__TABLET__V1__RESTORE_META__INIT;
     struct copies all;
     table_meta *table;
-    BASE_TRY(ch_level_needed(admin->master->env, 4, "UndeleteTable"));
     struct base_status status = tab_admin_table(admin, new_name, &table);
     if (!base_failed(status))
         return base_status_make(BASE_ALREADY_EXISTS, "Table already exists: %.*s",

@@ -7,7 +7,6 @@
 #include "backup.h"
 #include "chassis/event.h"
 #include "chassis/fault.h"
-#include "chassis/version.h"
 #include "master/views/views.h"
 #include "tablet/tablet.h"
 
@@ -97,17 +96,18 @@ static CH_WAITS bool is_empty(struct tab_admin *admin, const table_meta *table)
     return code == BASE_OK && count == 0;
 }
 
-static CH_WAITS struct base_status make_copy(struct tab_admin *admin, table_meta *table,
-                                             struct base_bytes key)
+static CH_WAITS struct base_status make_copy(struct tab_admin *admin, table_meta *table)
 {
+    BASE_ASSERT(table->closed);
     struct ch_env *env = admin->master->env;
+    struct base_bytes key = base_bytes_str(base_arena_printf(
+        admin->arena, "%.*s/%" PRIu64, BASE_FMT(ch_bytes_of(table->name)), table->id));
     tab_backup backup = STRATA__TABLET__V1__BACKUP_META__INIT;
     struct tab_resource record;
     struct tab_mark mark; /* read before the rows, of which a restore may write more */
     BASE_TRY(tab_marks_of(tab_admin_marking(admin), &table, 1, &mark));
     backup.description = ch_data_str(mark.text);
-    if (table->closed)
-        BASE_TRY(tab_master_tell_servers(admin->master, table, admin->deadline));
+    BASE_TRY(tab_master_tell_servers(admin->master, table, admin->deadline));
     BASE_TRY(complete_tablets(admin, table));
     table->creating = false;
     table->n_splits = 0;
@@ -120,7 +120,7 @@ static CH_WAITS struct base_status make_copy(struct tab_admin *admin, table_meta
     BASE_TRY(tab_master_check(admin->master)); /* or the record could be another master's */
     tab_backup *filled = record.message;
     BASE_TRY(tab_backup_fill(admin->master, filled, admin->deadline, admin->arena));
-    filled->empty = table->closed && filled->shown->size_bytes && is_empty(admin, table);
+    filled->empty = filled->shown->size_bytes && is_empty(admin, table);
     filled->shown->state = TAB_BACKUP_READY;
     BASE_TRY(tab_resource_put(admin, &record));
     return ch_fault(env, "deleted_table_kept");
@@ -133,13 +133,12 @@ static void warn_not_kept(struct tab_admin *admin, const table_meta *table, cons
 }
 
 /* Succeeds if the deletion may commit. That needs the last quarter of the call's time. */
-static CH_WAITS struct base_status try_copy(struct tab_admin *call, table_meta *table,
-                                            struct base_bytes key)
+static CH_WAITS struct base_status try_copy(struct tab_admin *call, table_meta *table)
 {
     struct ch_env *env = call->master->env;
     struct tab_admin admin = *call;
     admin.deadline -= (call->deadline - ch_now(env)) / 4;
-    struct base_status status = make_copy(&admin, table, key), result = BASE_STATUS_OK;
+    struct base_status status = make_copy(&admin, table), result = BASE_STATUS_OK;
     if (!base_failed(status))
         return status;
     if (status.code == BASE_DATA_LOSS || tab_disks_are_full(call)) {
@@ -162,33 +161,23 @@ static CH_WAITS struct base_status copy_and_commit(struct tab_admin *admin, tabl
                                                    bool keep)
 {
     struct tab_master *master = admin->master;
-    struct base_bytes name = ch_bytes_of(table->name), key = name;
+    struct base_bytes name = ch_bytes_of(table->name);
     struct tab_resource *earlier;
     size_t count;
     BASE_TRY(tab_resource_list(admin, &tab_deleted_tables, base_bytes_cstr(admin->arena, name),
                                &earlier, &count));
     BASE_TRY(tab_master_check(master));
-    bool closes = keep && (table->closed || ch_cell_level(master->env) >= 5);
-    if (closes) {
+    if (keep)
         BASE_TRY(tab_master_change_table(master, name, set_closed, master, admin->deadline,
                                          admin->arena, &table));
-        key = base_bytes_str(
-            base_arena_printf(admin->arena, "%.*s/%" PRIu64, BASE_FMT(name), table->id));
-    }
-    /* The copy of a failed attempt lacks later writes. Below level 5 a name has only one copy,
-     * which an empty table must not replace. */
+    /* The copy of a failed attempt lacks later writes. */
     for (size_t i = 0; i < count; i++) {
         const tab_backup *copy = earlier[i].message;
-        bool own = copy->table->id == table->id;
-        bool in_the_way =
-            keep && !copy->table->closed && base_bytes_eq(ch_bytes_of(copy->table->name), key);
-        if (in_the_way && !own && copy->shown->size_bytes && is_empty(admin, table))
-            keep = false;
-        else if (in_the_way || own)
+        if (copy->table->id == table->id)
             BASE_TRY(tab_resource_delete(admin, &earlier[i]));
     }
     if (keep)
-        BASE_TRY(try_copy(admin, table, key));
+        BASE_TRY(try_copy(admin, table));
     return tab_delete_table(admin, table);
 }
 
@@ -202,7 +191,7 @@ struct base_status tab_deletion_run(struct tab_admin *admin, struct base_bytes n
     BASE_TRY(tab_check_unprotected(table));
     BASE_TRY(tab_check_no_mviews(admin, name));
     BASE_TRY(tab_backups_make_way(admin, name));
-    keep = keep && master->config->keep_deleted_tables && ch_cell_level(master->env) >= 4;
+    keep = keep && master->config->keep_deleted_tables;
     if (keep && tab_disks_are_full(admin)) {
         warn_not_kept(admin, table, "the disks are nearly full");
         keep = false;

@@ -1,6 +1,6 @@
 /* deletion.h: DeleteTable, which keeps a copy for UndeleteTable (deleted.c).
  *
- * 1. From level 5, the table's record is marked `closed`, and the servers let no new write in.
+ * 1. The table's record is marked `closed`, and the servers let no new write in.
  * 2. A backup is made. Each tablet flushes its writes in flight for it. A server that loads the
  *    tablet later reads the closed record first. So the backup has every acknowledged write.
  * 3. The record is deleted, if it still has the version of step 1. This is the commit point.

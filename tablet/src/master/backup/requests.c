@@ -2,7 +2,6 @@
 #include "backup.h"
 #include "chassis/quota.h"
 #include "chassis/rights.h"
-#include "chassis/version.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.strata.h"
 #include "listing.h"
 #include "master/admin/master_quota.h"
@@ -167,7 +166,6 @@ struct base_status tab_backups_make_way(struct tab_admin *admin, struct base_byt
 struct base_status tab_backup_plan(struct tab_admin *admin, ProtobufCBinaryData cluster,
                                    ProtobufCBinaryData id, tab_backup *backup)
 {
-    BASE_TRY(ch_level_needed(admin->master->env, 2, "a backup of a table"));
     BASE_TRY(tab_check_id("backup_id", ch_bytes_of(id), ID_MAX));
     BASE_TRY(check_cluster(admin, ch_bytes_of(cluster), NULL));
     strata__tablet__v1__backup_meta__init(backup);
@@ -356,7 +354,6 @@ static CH_WAITS struct base_status restore(struct tab_admin *admin, struct base_
     BASE_TRY(tab_set_backup_policy(
         admin->master->env, &table,
         settings->automated_backup_config_case ? settings->automated_backup_policy : NULL, false));
-    BASE_TRY(tab_master_check_level(admin->master, &table));
     table.families = without_rules(backup->table, admin->arena);
     return tab_backup_restore(admin, backup, &table, reply);
 }

@@ -1,5 +1,4 @@
 /* requests.c: the materialized views of BigtableInstanceAdmin. See views.h. */
-#include "chassis/version.h"
 #include "google/bigtable/admin/v2/bigtable_instance_admin.strata.h"
 #include "materialized/mview.h"
 #include "metadata/times.h"
@@ -100,16 +99,6 @@ static CH_WAITS struct base_status define(struct tab_admin *admin, table_meta *v
     return BASE_STATUS_OK;
 }
 
-/* Servers before level 7 would maintain the view by the other rules. */
-static struct base_status choose_rules(struct ch_env *env, const shown_view *wanted,
-                                       Strata__Tablet__V1__MaterializedMeta *meta)
-{
-    meta->omits_nulls =
-        wanted->_strata_omits_nulls_case ? wanted->strata_omits_nulls : ch_cell_level(env) >= 7;
-    return meta->omits_nulls ? ch_level_needed(env, 7, "A view with Google's rules for NULL")
-                             : BASE_STATUS_OK;
-}
-
 static CH_WAITS struct base_status create_view(struct tab_admin *admin, const void *message,
                                                void **reply)
 {
@@ -117,7 +106,6 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
     creation metadata = GOOGLE__BIGTABLE__ADMIN__V2__CREATE_MATERIALIZED_VIEW_METADATA__INIT;
     struct base_bytes parent = ch_bytes_of(request->parent),
                       id = ch_bytes_of(request->materialized_view_id);
-    BASE_TRY(ch_level_needed(admin->master->env, 6, "CreateMaterializedView"));
     BASE_TRY(tab_check_parent(parent));
     BASE_TRY(tab_check_id("materialized_view_id", id, VIEW_ID_MAX));
     if (!request->materialized_view)
@@ -128,7 +116,9 @@ static CH_WAITS struct base_status create_view(struct tab_admin *admin, const vo
     view.deletion_protection = request->materialized_view->deletion_protection;
     BASE_TRY(base_status_wrap(define(admin, &view, request->materialized_view),
                               "Error in field 'query' "));
-    BASE_TRY(choose_rules(admin->master->env, request->materialized_view, view.materialized));
+    /* A restore or a copy asks for the rules that its view had, which may be the older ones. */
+    view.materialized->omits_nulls = !request->materialized_view->_strata_omits_nulls_case ||
+                                     request->materialized_view->strata_omits_nulls;
     BASE_TRY(check_room(admin, name));
     BASE_TRY(tab_set_cluster(admin, &view));
     metadata.original_request = (void *)request;

@@ -14,7 +14,7 @@ static CH_WAITS struct base_status set_here(struct tab_server *server, struct ta
     struct tab_tidy tidy;
     if (!tab_takes_horizons(tablet))
         return base_status_make(BASE_UNIMPLEMENTED,
-                                "a horizon needs feature level 6, and a table of the cluster's own "
+                                "a horizon needs a table of the cluster's own "
                                 "instance without a change stream, aggregates or garbage rules");
     tab_horizon_set(tablet, request->horizon);
     tab__tidy_describe(tablet, &tidy);

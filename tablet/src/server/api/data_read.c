@@ -19,7 +19,6 @@
 
 #include "chassis/reservation.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "tablet/client_chunks.h"
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "rowsend.h"
@@ -428,8 +427,8 @@ static CH_WAITS struct base_status read_elsewhere(struct read *read,
     request.rows = tab_rowset_make(spans, count, &read->piece);
     request.rows_limit = read->left > 0 ? read->left : 0;
     BASE_TRY(send(read, true));
-    bool unary = fits_read_row(&request) && ch_cell_level(read->server->env) >= 4;
-    BASE_TRY(unary ? pass_row(read, location, &request) : pass_stream(read, location, &request));
+    BASE_TRY(fits_read_row(&request) ? pass_row(read, location, &request)
+                                     : pass_stream(read, location, &request));
     read->at = last;
     pass_tablet(read, location->start, location->end);
     return BASE_STATUS_OK;

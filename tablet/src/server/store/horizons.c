@@ -4,10 +4,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/version.h"
 #include "engine/history.h"
 
-enum { LEVEL = 6, FLUSH_BYTES_MIN = 64 << 10, FLUSH_PARTS = 16 };
+enum { FLUSH_BYTES_MIN = 64 << 10, FLUSH_PARTS = 16 };
 
 typedef Strata__Tablet__V1__Horizon horizon_t;
 
@@ -18,15 +17,10 @@ struct tab_table_horizons {
     struct base_arena arena;
 };
 
-static bool has_marks(const struct tab_tablet *tablet)
-{
-    return tablet->schema->versioned && ch_cell_level(tablet->store->env) >= LEVEL;
-}
-
 bool tab_takes_horizons(const struct tab_tablet *tablet)
 {
     const struct tab_schema *schema = tablet->schema;
-    bool takes = has_marks(tablet) && !schema->stream;
+    bool takes = schema->versioned && !schema->stream;
     for (size_t i = 0; takes && i < schema->family_count; i++)
         takes = !schema->families[i].aggregate && schema->families[i].gc.kind == TAB_GC_KEEP;
     return takes;
@@ -123,7 +117,7 @@ void tab_job_add_versions(const struct tab_tablet *tablet, Strata__Tablet__V1__R
                           struct base_arena *arena)
 {
     const struct tab_view *view = tablet->view;
-    if (!has_marks(tablet))
+    if (!tablet->schema->versioned)
         return;
     job->versions = CH_MESSAGE(arena, Strata__Tablet__V1__Rewrite__Versions,
                                strata__tablet__v1__rewrite__versions);

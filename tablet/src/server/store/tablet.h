@@ -145,7 +145,6 @@ struct tab_survey {
 struct tab_tidying {
     bool wanted, surveying;
     uint64_t need, generation, period; /* the need holds for that view and period of time */
-    int64_t guess_from_s;              /* see struct tab_tidy */
     struct tab_survey survey;
 };
 

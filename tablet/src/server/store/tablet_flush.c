@@ -12,7 +12,6 @@
 #include "chassis/clock.h"
 #include "chassis/fault.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "collect.h"
 #include "horizons.h"
 #include "log/record_file.h"
@@ -125,9 +124,8 @@ static CH_WAITS struct base_status commit(struct tab_tablet *tablet,
     tab_store_probe_doubt(tablet->store, change->flushed_memtables ? "tablet flush in doubt"
                                                                    : "tablet compaction in doubt");
     if (!base_failed(status))
-        status = tablet->is_root && ch_cell_level(tablet->store->env) >= 5
-                     ? save_root(tablet, &meta, deadline, &arena)
-                     : tab__save(tablet, &meta, deadline);
+        status = tablet->is_root ? save_root(tablet, &meta, deadline, &arena)
+                                 : tab__save(tablet, &meta, deadline);
     if (!base_failed(status)) {
         /* Memtables may have been frozen and ranges deleted meanwhile. So the change is made again,
          * to the current view. */

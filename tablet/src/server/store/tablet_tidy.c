@@ -15,7 +15,6 @@
 enum {
     INGEST_MEMTABLES = 8,   /* so many bytes beside the base count as new rows, not as overwrites */
     SURVEY_ROWS_MAX = 4096, /* deletions in a file; for more the average row is a fair estimate */
-    GUESS_BACKOFF = 4,
     COMMIT_TIMEOUT_S = 60
 };
 
@@ -31,7 +30,6 @@ void tab__tidy_describe(const struct tab_tablet *tablet, struct tab_tidy *tidy)
     tidy->new_bytes =
         tab__is_ingesting(tablet) ? INGEST_MEMTABLES * tablet->store->memtable_bytes : 0;
     tidy->hidden_bytes = surveyed ? survey->hidden_bytes : 0;
-    tidy->guess_from_s = tablet->tidying.guess_from_s;
     tidy->count = view->file_count;
     for (size_t i = 0; i < view->file_count; i++) {
         const struct tab_sstable *file = view->files[i];
@@ -238,12 +236,5 @@ struct base_status tab__tidy(struct tab_tablet *tablet)
         if (plan.taken[i])
             picked[count++] = i;
     struct tab_pick chosen = { count, count == tablet->view->file_count, plan.expired };
-    double before = (double)tab_tablet_file_bytes(tablet);
-    BASE_TRY(tab__compact_files(tablet, chosen, picked));
-    /* Below feature level 6 the new file has no `contents` either, and would get the same guess. */
-    if (plan.guessed_s)
-        tidying->guess_from_s = before - (double)tab_tablet_file_bytes(tablet) < plan.freed / 4
-                                    ? MIN(GUESS_BACKOFF * plan.guessed_s, TAB_DELETED_S)
-                                    : 0;
-    return BASE_STATUS_OK;
+    return tab__compact_files(tablet, chosen, picked);
 }

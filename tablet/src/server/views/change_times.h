@@ -4,7 +4,7 @@
  * table, and then a maintainer asks only the tablets that have changed. So the calls for idle views
  * grow with neither the views nor the tablets.
  *
- * The list may lack any tablet, as when its server is slow, or too old to know the call. */
+ * The list may lack any tablet, as when its server is slow. */
 #ifndef TAB_VIEWS_CHANGE_TIMES_H
 #define TAB_VIEWS_CHANGE_TIMES_H
 

@@ -5,7 +5,6 @@
 #include "aggregate/fingerprint.h"
 #include "base/search.h"
 #include "chassis/sim.h"
-#include "chassis/version.h"
 #include "maintainer.h"
 
 enum { READ_MS = 500, UNCOVERED_S_MIN = 5, UNCOVERED_DAYS = 2 };
@@ -88,8 +87,6 @@ static CH_WAITS bool on_source_row(void *self, const struct tab_row *row)
     if (row->cell_count) {
         status = tab_mview_contribute(&r->m->query, row, &r->scratch);
         fresh.due_us = expiry_of(r, row);
-        if (status.code == BASE_RESOURCE_EXHAUSTED && !r->m->query.long_rows)
-            fresh.due_us = MIN(fresh.due_us, r->now_us + TAB_HOUR_US); /* the level may rise */
     } else {
         status = base_status_make(BASE_RESOURCE_EXHAUSTED,
                                   "The query reads more than %d MiB or %d cells of the row",
@@ -122,7 +119,7 @@ static void change_part(struct refresh *r, struct base_bytes row, struct base_by
         base_buf_put_bytes(&state->of_view.bytes, after);
         return;
     }
-    r->weight += tab_part_weight(BASE_BYTES_EMPTY, key, before);
+    r->weight += tab_part_weight(key, before);
     BASE_GROW(r->arena, r->changes, r->change_count);
     r->changes[r->change_count++] =
         (struct tab_group_change){ base_bytes_dup(r->arena, key), base_bytes_dup(r->arena, before),
@@ -345,8 +342,6 @@ struct base_status tab_refresh(struct tab_maintainer *m, struct tab_marked rows,
 {
     struct tab_server *server = m->state.server;
     struct refresh r = { m, &m->state.arena, rows, ch_wall_us(server->env) };
-    m->query.long_rows =
-        m->state.view->meta->materialized->omits_nulls || ch_cell_level(server->env) >= 7;
     r.rows.count = MIN(rows.count, m->batch_rows);
     tab_spans_intersect(m->query.spans, m->query.span_count, r.arena, &r.rows.spans, &r.rows.count);
     struct tab_scan scan = { m->source->name,        r.rows.spans,    r.rows.count,

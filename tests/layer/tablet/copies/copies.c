@@ -1,7 +1,6 @@
 /* copies.c: see copies.h. */
 #include "copies.h"
 
-#include "chassis/version.h"
 #include "google/longrunning/operations.strata.h"
 #include "metadata/metadata.h"
 
@@ -39,17 +38,6 @@ void revive(void)
     for (size_t i = 0; i < SERVERS; i++)
         cell_start(&cell->servers[i]);
     cell_start(&cell->masters[0]);
-}
-
-void raise_level(void)
-{
-    set_level("5");
-}
-
-void set_level(const char *level)
-{
-    cell->level = level;
-    ch_cell_level_learn(cell->masters[0].env, base_bytes_str(cell->level));
 }
 
 void jump_clocks(int64_t us)

@@ -23,8 +23,6 @@ void *insist(const struct ch_method *method, const void *request, enum base_code
 
 /* Starts what has crashed. */
 void revive(void);
-void set_level(const char *level);
-void raise_level(void); /* to 5, from a cell's 2 */
 void jump_clocks(int64_t us);
 void keep_changes(int days) CH_WAITS;
 

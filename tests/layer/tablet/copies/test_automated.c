@@ -31,8 +31,6 @@ static CH_WAITS size_t backups_after(int hours)
 static CH_WAITS void daily_story(void)
 {
     write_rows(0, 20);
-    cr_assert_eq(update(POLICY, "automatedBackupPolicy"), BASE_FAILED_PRECONDITION, "at level 2");
-    raise_level();
     cr_assert_eq(update(POLICY, "automatedBackupPolicy"), BASE_OK);
     cr_assert_eq(backups()->n_backups, 1);
     jump_clocks(TAB_DAY_US - TAB_HOUR_US / 2);
@@ -67,10 +65,9 @@ static CH_WAITS void settings_story(void)
 {
     static const char disabled[] =
         "'automatedBackupPolicy':{'retentionPeriod':'259200s','disabled':true}";
-    raise_level();
     cr_assert_eq(update(disabled, "automatedBackupPolicy"), BASE_OK);
     cr_assert(!shown("t")->automated_backup_config_case, "an older master would follow it");
-    set_level("8");
+    cell_set_level(cell, 8);
     pass_time(30 * CH_S);
     cr_assert_eq(update(disabled, "automatedBackupPolicy"), BASE_OK);
     cr_assert(shown("t")->automated_backup_policy->disabled);
@@ -97,7 +94,7 @@ static CH_WAITS void settings_story(void)
 
 Test(automated, a_policy_can_be_disabled_be_hot_and_come_with_a_restore)
 {
-    story_run(settings_story, 1, NULL, NULL);
+    story_run_at_floor(settings_story, 1);
 }
 
 #define TOO_HOT(seconds) \
@@ -106,7 +103,6 @@ Test(automated, a_policy_can_be_disabled_be_hot_and_come_with_a_restore)
 /* Release 1.5.0 stored any keep_hot_duration, as a restore does here. */
 static CH_WAITS void stored_story(void)
 {
-    raise_level();
     delete_table("t");
     cr_assert_eq(code_of(MASTER(CREATE_UNFINISHED_TABLE),
                          "{'parent':'" CELL_INSTANCE
@@ -140,7 +136,6 @@ static CH_WAITS void damage_story(void)
     struct ch_naming *naming = cell_naming(cell);
     struct tab_damage *list;
     size_t count;
-    raise_level();
     cr_assert_eq(update(POLICY, "automatedBackupPolicy"), BASE_OK);
     struct base_bytes first = ch_bytes_of(backups()->backups[0]->name);
     struct tab_damage damage = { .table = damaged, .cause = "test", .found_us = ch_wall_us(env) };
@@ -187,7 +182,6 @@ static CH_WAITS void make_instance(void)
 
 static CH_WAITS void deletion_story(void)
 {
-    raise_level();
     write_rows(0, 20);
     OK(ch_fault_set(cell->masters[0].env, "backup_filled", "delay:3000"));
     cr_assert_eq(update(POLICY, "automatedBackupPolicy"), BASE_OK);

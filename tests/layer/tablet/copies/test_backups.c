@@ -137,18 +137,9 @@ static CH_WAITS void limits_story(void)
     three_tablets();
     for (int i = 0; i < 7; i++)
         cr_assert_eq(snapshot(i), i < 6 ? BASE_OK : BASE_RESOURCE_EXHAUSTED);
-    cell->level = "1";
-    ch_sim_crash(cell->masters[0].node);
-    revive();
-    delete_backup("0");
-    cr_assert_eq(snapshot(0), BASE_FAILED_PRECONDITION);
-    cr_assert_eq(code_of(ADMIN(CREATE_TABLE),
-                         "{'parent':'" CELL_INSTANCE "','tableId':'u','table':{"
-                         "'changeStreamConfig':{'retentionPeriod':'86400s'}}}"),
-                 BASE_FAILED_PRECONDITION);
 }
 
-Test(backups, the_limit_of_a_project_and_the_feature_level_hold)
+Test(backups, the_limit_of_a_project_holds)
 {
     story_run(limits_story, 1, NULL, FLAGS("--project-tablets=1"));
 }

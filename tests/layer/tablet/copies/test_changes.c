@@ -171,7 +171,6 @@ static CH_WAITS int64_t time_between(void)
 
 static CH_WAITS void gap_story(void)
 {
-    raise_level();
     int64_t new_us = time_between();
     keep_changes(1);
     write_rows(0, 2);

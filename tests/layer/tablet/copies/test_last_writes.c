@@ -160,7 +160,6 @@ static CH_WAITS void one_round(void)
 static CH_WAITS void chaos_story(void)
 {
     memset(&world, 0, sizeof(world));
-    raise_level();
     for (int i = 0; i < ROUNDS; i++)
         one_round();
     await_no_garbage();
@@ -188,7 +187,6 @@ static void late_writer_fiber(void *arg)
 static CH_WAITS void late_story(void)
 {
     struct ch_gate gate;
-    raise_level();
     OK(ch_fault_set(cell->masters[0].env, "deleted_table_kept", "delay:1000"));
     ch_gate_init(&gate, env, "writers");
     for (int i = 0; i < CALLS; i++)

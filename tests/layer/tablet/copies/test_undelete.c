@@ -1,7 +1,7 @@
 /* A deleted table comes back whole until its time is over, and leaves no file behind. Damage and
  * full disks never hold up a deletion, but an outage does. */
 #include "copies.h"
-#include "metadata/metadata_key.h"
+#include "metadata/metadata.h"
 
 #define NAMED "{'name':'" CELL_TABLE "'}"
 
@@ -9,7 +9,6 @@ typedef Google__Bigtable__Admin__V2__Table table_t;
 
 static CH_WAITS void fill_table(void)
 {
-    raise_level();
     write_rows(0, 40);
     OK(split_at(20));
     write_rows(10, 30);
@@ -33,7 +32,6 @@ static CH_WAITS void expect_gone(void)
 
 static CH_WAITS void back_story(void)
 {
-    cr_assert_eq(code_of(ADMIN(UNDELETE_TABLE), NAMED), BASE_FAILED_PRECONDITION, "at level 2");
     fill_table();
     cr_assert_eq(code_of(ADMIN(UNDELETE_TABLE), NAMED), BASE_ALREADY_EXISTS);
     delete_table("t");
@@ -186,7 +184,6 @@ static CH_WAITS void unloadable_story(void)
 static CH_WAITS void unflushable_story(void)
 {
     static const uint8_t value[4096];
-    raise_level();
     write_rows(0, 5);
     isolate_tablet();
     begin_backup("flush");
@@ -283,14 +280,35 @@ Test(undelete, a_deletion_that_ends_before_its_commit_reopens_the_table)
     }
 }
 
+/* Release 1.2.0 kept a copy under the table's name alone, and did not close the table for it. */
+static CH_WAITS void make_copy_old(void)
+{
+    struct ch_naming *naming = cell_naming(cell);
+    struct tab_metadata *metadata = tab_metadata_new(env, naming, "local");
+    ch_time deadline = ch_in(env, 60 * CH_S);
+    Strata__Tablet__V1__BackupMeta *copy;
+    struct tab_meta_row *rows;
+    struct base_buf key = { 0 };
+    size_t count;
+    OK(tab_meta_list_named(metadata, 'd', "", deadline, &arena, &rows, &count));
+    cr_assert_eq(count, 1);
+    OK(ch_proto_decode(&strata__tablet__v1__backup_meta__descriptor, rows[0].value, &arena,
+                       (ProtobufCMessage **)&copy));
+    copy->table->closed = false;
+    tab_meta_schema_key(&key, 'd', BASE_BYTES_LIT(CELL_TABLE));
+    OK(tab_meta_put(metadata, &(struct tab_meta_row){ .key = base_buf_bytes(&key) }, &copy->base,
+                    true, deadline));
+    OK(tab_metadata_delete(metadata, &rows[0], deadline));
+    base_buf_free(&key);
+    tab_metadata_free(metadata);
+    ch_naming_free(naming);
+}
+
 static CH_WAITS void same_name_story(void)
 {
-    set_level("4"); /* the first copy is as version 1.2.0 keeps it */
     write_rows(0, 5);
     delete_table("t");
-    OK(cell_make_table(client, env, 1));
-    delete_table("t");
-    raise_level();
+    make_copy_old();
     make_table();
     delete_table("t");
     for (int i = 0; i < 33; i++) {
@@ -317,7 +335,6 @@ Test(undelete, each_deletion_keeps_a_copy_and_the_newest_with_rows_comes_back)
 
 static CH_WAITS void half_restored_story(void)
 {
-    raise_level();
     make_presplit(40);
     write_rows(ROWS - 10, ROWS);
     delete_table("t");
@@ -338,7 +355,6 @@ Test(undelete, a_table_that_is_deleted_during_its_restore_is_kept)
 
 static CH_WAITS void many_story(void)
 {
-    raise_level();
     for (int i = 0; i < 33; i++) {
         ASK(ADMIN(CREATE_TABLE), "{'parent':'" CELL_INSTANCE "','tableId':'%d'}", i);
         delete_table(TEXT("%d", i));

@@ -280,7 +280,6 @@ static void simulate(struct run *which)
 {
     run = which;
     cell = cell_new(1, 1, 1, FLAGS("--block-cache-bytes=1")); /* every block is fetched */
-    cell->level = "6";
     env = ch_sim_tester_env(cell->sim);
     ch_sim_do(cell->sim, story, NULL, cell_in(cell, 3600 * CH_S));
     cell_free(cell);

@@ -2,7 +2,6 @@
  * and never fills a memtable. That costs one merge. The day passes by jumps of the clock. */
 #include "../model/ask.h"
 #include "../placing/story.h"
-#include "chassis/version.h"
 #include "growth.h"
 
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)
@@ -54,8 +53,6 @@ static CH_WAITS void trickle(int seconds)
  * as young as it can be while the deletions are still in memory. */
 static CH_WAITS void fill_and_delete(int deleted)
 {
-    ch_cell_level_learn(cell->servers[0].env, BASE_BYTES_LIT("6"));
-    ch_cell_level_learn(cell->compactor.env, BASE_BYTES_LIT("6"));
     must(ALTER("e", "'create':{'gcRule':" AGE(2900) "}"));
     for (int row = 0; row < rows; row++) {
         put(row, "e");

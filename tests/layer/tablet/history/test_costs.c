@@ -45,13 +45,11 @@ STORY(a_scan_costs_its_live_rows_and_history_expires_unread)
 
 static CH_WAITS void older_files(void)
 {
-    struct tab_horizon told = { BASE_BYTES_LIT(VERSIONED), BASE_BYTES_LIT("00\0") };
     age(0);
     settle();
+    cr_assert_eq(files().history, 0);
+    cr_assert_gt(cell_make_files_old(cell, VERSIONED), 0);
     cr_assert_eq(files().marks_max, 0);
-    cr_assert_eq(base_status_drop(tab_set_horizon(client, &told, CH_S, &collected)),
-                 BASE_UNIMPLEMENTED);
-    upgrade();
     tell(0, 100, 0);
     settle();
     cr_assert_leq(scan_cost(0, NOW), LIVE + 2);
@@ -60,7 +58,7 @@ static CH_WAITS void older_files(void)
 
 Test(tablet_history, files_from_before_level_6_gain_without_writes)
 {
-    versioned_run(older_files, 1, false);
+    versioned_run(older_files, 1);
 }
 
 STORY(one_prefix_keeps_no_other_ones_history)

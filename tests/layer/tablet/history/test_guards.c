@@ -248,6 +248,6 @@ Test(tablet_history, random_stories_agree_with_the_model, .timeout = 3000)
 {
     for (uint64_t i = 0; i < seeds_count(4); i++) {
         fprintf(stderr, "seed %" PRIu64 "\n", seeds_first(1) + i);
-        versioned_run(random_story, seeds_first(1) + i, true);
+        versioned_run(random_story, seeds_first(1) + i);
     }
 }

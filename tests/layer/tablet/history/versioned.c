@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "chassis/version.h"
 #include "engine/marks.h"
 #include "tablet/snapshot.h"
 
@@ -19,38 +18,27 @@ static struct version *model[PREFIXES][PREFIX_ROWS];
 static int rows_used;
 static struct base_bytes value;
 static void (*body)(void);
-static bool begins_upgraded;
 
 static ch_time soon(void)
 {
     return ch_in(env, 90 * CH_S);
 }
 
-void upgrade(void)
-{
-    cell->level = "6";
-    ch_cell_level_learn(cell->servers[0].env, BASE_BYTES_LIT("6"));
-    ch_cell_level_learn(cell->compactor.env, BASE_BYTES_LIT("6"));
-}
-
 static CH_WAITS void begin(void)
 {
     set_value_bytes(3);
-    if (begins_upgraded)
-        upgrade();
     OK(tab_ensure_table(client, TAB_OWN_INSTANCE, "v", &(struct tab_family_def){ "d", 0 }, 1,
                         soon()));
     body();
 }
 
-void versioned_run(void (*story)(void), uint64_t seed, bool upgraded)
+void versioned_run(void (*story)(void), uint64_t seed)
 {
     memset(model, 0, sizeof(model));
     memset(horizons, 0, sizeof(horizons));
     collected = (struct tab_collected){ 0 };
     rows_used = 1;
     body = story;
-    begins_upgraded = upgraded;
     story_run_on(1, begin, seed, FLAGS(seed % 2 ? "--compactor-bytes=1" : "--memtable-bytes=8KiB"),
                  FLAGS("--balance=false"));
 }

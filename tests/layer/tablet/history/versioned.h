@@ -8,12 +8,12 @@
 
 #define VERSIONED TAB_OWN_INSTANCE "/tables/v"
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)
-#define STORY(name)                   \
-    static CH_WAITS void name(void);  \
-    Test(tablet_history, name)        \
-    {                                 \
-        versioned_run(name, 1, true); \
-    }                                 \
+#define STORY(name)                  \
+    static CH_WAITS void name(void); \
+    Test(tablet_history, name)       \
+    {                                \
+        versioned_run(name, 1);      \
+    }                                \
     static CH_WAITS void name(void)
 
 enum { PREFIXES = 100, PREFIX_ROWS = 1000, LASTING = 3, NOW = 1000000 }; /* LASTING is a prefix */
@@ -22,9 +22,8 @@ enum kind { VALUE, TOMBSTONE };
 extern int64_t horizons[PREFIXES];
 extern struct tab_collected collected; /* by all calls of tell */
 
-/* Odd seeds use a compactor. Unless `upgraded`, the story must call upgrade. */
-void versioned_run(void (*story)(void), uint64_t seed, bool upgraded);
-void upgrade(void);
+/* Odd seeds use a compactor. */
+void versioned_run(void (*story)(void), uint64_t seed);
 struct base_bytes row_of(int prefix, int row);
 
 /* Writes the rows [from, to). A version that exists is written again as it was. */

@@ -112,18 +112,6 @@ Test(materialized, a_view_that_cannot_be_kept_is_refused)
     run_with_views(refusals, 1, NULL);
 }
 
-static CH_WAITS void too_early(void)
-{
-    set_level("5");
-    expect("CreateMaterializedView", view_request("v", INDEX), BASE_FAILED_PRECONDITION, "*level*");
-    expect("ListMaterializedViews", "{'parent':'" CELL_INSTANCE "'}", BASE_OK, "{}");
-}
-
-Test(materialized, a_cluster_that_may_roll_back_stores_no_view)
-{
-    story_run(too_early, 1, NULL, NULL);
-}
-
 static CH_WAITS void hiding(void)
 {
     const char *table = ask_show(CALL("GetTable", "{'name':'" CELL_TABLE "'}"), &arena);

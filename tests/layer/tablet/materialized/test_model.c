@@ -129,7 +129,7 @@ enum { PROBES = sizeof(probes) / sizeof(probes[0]) };
 
 static struct {
     struct view views[VIEWS_AT_ONCE];
-    bool omits_nulls[VIEWS_AT_ONCE], at_level_7;
+    bool omits_nulls[VIEWS_AT_ONCE], has_old_views;
     int64_t now_us; /* half an hour before the clocks, so that no cell expires by a clock's skew */
     bool uncovers, writing, reached[PROBES];
     struct blk_double_faults disks;
@@ -215,8 +215,9 @@ static CH_WAITS void replace_view(int i)
     for (const char *at; (at = strstr(view->query, "$T"));)
         view->query = TEXT("%.*sTIMESTAMP_MICROS(%" PRId64 ")%s", (int)(at - view->query),
                            view->query, time_us, at + 2);
-    world.omits_nulls[i] = world.at_level_7;
-    ensure("CreateMaterializedView", view_request(TEXT("v%d", i), view->query),
+    world.omits_nulls[i] = !world.has_old_views || roll(2);
+    ensure("CreateMaterializedView",
+           (world.omits_nulls[i] ? view_request : old_view_request)(TEXT("v%d", i), view->query),
            BASE_ALREADY_EXISTS);
 }
 
@@ -401,11 +402,7 @@ static CH_WAITS void play(void)
                                        "40},{'maxAge':'10800s'}]}}}"
                                      : "'create':{}"),
                BASE_OK);
-    /* Most seeds begin at level 7. The others come to it with views that keep NULLs. */
-    int rounds_at_level_6 = roll(3) ? 0 : 1 + roll(ROUNDS);
-    world.at_level_7 = rounds_at_level_6 == 0;
-    if (world.at_level_7)
-        set_level_of_all("7");
+    world.has_old_views = roll(3) == 0;
     world.disks =
         (struct blk_double_faults){ 50 * CH_US, roll(2) ? CH_MS : 30 * CH_MS, roll(3) ? 0 : 10 };
     calm_disks();
@@ -413,14 +410,8 @@ static CH_WAITS void play(void)
         write_some();
         replace_view(i);
     }
-    for (int round = 1; round <= ROUNDS; round++) {
+    for (int round = 1; round <= ROUNDS; round++)
         play_round();
-        if (round == rounds_at_level_6) {
-            revive();
-            set_level_of_all("7");
-            world.at_level_7 = true;
-        }
-    }
     CALL("DropRowRange", "{'name':'" CELL_TABLE "','deleteAllDataFromTable':true}");
     for (int i = 0; i < VIEWS_AT_ONCE; i++) {
         shows(TEXT("v%d", i), "");

@@ -11,13 +11,6 @@
 #define X "CAST(CAST(f['x'] AS STRING) AS INT64)"
 #define SERIES " FROM UNPACK((SELECT _key, f['x'] AS x FROM t(with_history => TRUE))) "
 
-static const char *request_with_rule(const char *id, const char *omits)
-{
-    return TEXT("{'parent':'" CELL_INSTANCE "','materializedViewId':'%s','materializedView':{"
-                "'query':'%s','strataOmitsNulls':%s}}",
-                id, ask_escape(INDEX, &arena), omits);
-}
-
 static CH_WAITS void modify(const char *family, const char *change)
 {
     CALL("ModifyColumnFamilies", "%s", family_request(family, change));
@@ -43,16 +36,11 @@ static CH_WAITS void null_keys(void)
 {
     mutate("a", set_cell("f:x", 0, "1"));
     mutate("b", set_cell("g:y", 0, "2"));
-    create_view("older", INDEX);
-    expect("CreateMaterializedView", request_with_rule("early", "true"), BASE_FAILED_PRECONDITION,
-           "*level*");
-    set_level_of_all("7");
+    CALL("CreateMaterializedView", "%s", old_view_request("older", INDEX));
     create_view("newer", INDEX);
     create_view("raw", "SELECT f['x'] AS _key, COUNT(*) AS n FROM t GROUP BY 1");
-    CALL("CreateMaterializedView", "%s", request_with_rule("restored", "false"));
     mutate("c", set_cell("g:y", 0, "3"));
     shows("older", "NULL b NULL c 1 a ");
-    shows("restored", "NULL b NULL c 1 a ");
     shows("newer", "1 a ");
     shows("raw", "1 1 ");
     cr_assert_eq(await_view("raw")->failed_rows + await_view("newer")->failed_rows, 0);
@@ -65,7 +53,7 @@ static CH_WAITS void null_keys(void)
     shows("newer", "2 b ");
 }
 
-Test(materialized, views_from_level_7_leave_out_null_keys_and_older_ones_keep_them)
+Test(materialized, new_views_leave_out_null_keys_and_older_ones_keep_them)
 {
     run_with_views(null_keys, 1, NULL);
 }
@@ -74,7 +62,6 @@ static CH_WAITS void without_input(void)
 {
 #define BY_LETTER(columns, having) \
     "SELECT SUBSTR(_key, 1, 1) AS k" columns " FROM t GROUP BY k " having
-    set_level_of_all("7");
     mutate("a1", set_cell("f:x", 0, "0"));
     mutate("b1", set_cell("g:y", 0, ""));
     mutate("b2", set_cell("g:y", 0, ""));
@@ -207,7 +194,6 @@ static CH_WAITS void has_rows(const char *id, int count)
  * Here a timestamp and a number count as 8 bytes each, and keys as nothing. */
 static CH_WAITS void fits(const char *row, int cells, const char *query)
 {
-    set_level_of_all("7");
     modify("f", "'update':{'gcRule':{}}");
     add_versions(row, "f:x", 0, cells, "-1234567");
     create_view("v", query);
@@ -257,15 +243,11 @@ LONG_ROW_TEST(long_members)
 LONG_ROW_TEST(long_index)
 LONG_ROW_TEST(long_versions)
 
-/* A rollback to level 6 must not meet a row that its servers cannot take out in one batch. */
-static CH_WAITS void long_after_upgrade(void)
+static CH_WAITS void one_more_cell(void)
 {
     modify("f", "'update':{'gcRule':{}}");
     add_versions("device", "f:x", 0, 40000, "1");
     create_view("v", "SELECT _timestamp AS second, COUNT(*) AS n" SERIES "GROUP BY 1");
-    cr_assert_eq(await_view("v")->failed_rows, 1);
-    set_level_of_all("7");
-    jump_clocks(TAB_HOUR_US + TAB_SECOND_US * 60);
     has_rows("v", 40000);
     uint64_t before = calls_served("strata.tablet.v1.Views/WriteBatch");
     add_versions("device", "f:x", 40000, 40001, "1");
@@ -273,14 +255,13 @@ static CH_WAITS void long_after_upgrade(void)
     uint64_t written = calls_served("strata.tablet.v1.Views/WriteBatch") - before;
     cr_assert(written > 1 && written < 10, "one more cell took %" PRIu64 " writes", written);
 }
-LONG_ROW_TEST(long_after_upgrade)
+LONG_ROW_TEST(one_more_cell)
 
 /* No change names a row that expires. So only the queue of expiries can bring the maintainer back
  * to a row that it has taken out in part. */
 static CH_WAITS void long_expiry_with_failures(void)
 {
     int64_t now_us = ch_wall_us(env) / 1000 * 1000;
-    set_level_of_all("7");
     modify("f", "'update':{'gcRule':{'maxAge':'3600s'}}");
     for (int64_t written = 0; written < 60000;) {
         struct base_buf cells = { 0 };
@@ -321,7 +302,6 @@ static uint64_t long_row_batches(void)
 static CH_WAITS void long_rows_beside_a_small_view(void)
 {
     const char *row = TEXT("%04000d", 1);
-    set_level_of_all("7");
     modify("f", "'update':{'gcRule':{}}");
     CALL("CreateTable",
          "{'parent':'" CELL_INSTANCE "','tableId':'u','table':{'columnFamilies':{'f':{}}}}");

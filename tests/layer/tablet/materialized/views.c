@@ -4,31 +4,11 @@
 #include <fnmatch.h>
 #include <inttypes.h>
 
-#include "chassis/version.h"
-
 #define KIND(NAME) GOOGLE__BIGTABLE__V2__VALUE__KIND_##NAME##_VALUE
-
-static void (*told)(void);
-
-void set_level_of_all(const char *level)
-{
-    set_level(level);
-    for (size_t i = 0; i < SERVERS; i++)
-        ch_cell_level_learn(cell->servers[i].env, base_bytes_str(cell->level));
-    ch_cell_level_learn(cell->compactor.env, base_bytes_str(cell->level));
-}
-
-static void at_level_6(void)
-{
-    set_level_of_all("6");
-    told();
-}
 
 void run_with_views(void (*story)(void), uint64_t seed, const char *const *server_flags)
 {
-    told = story;
-    story_run(at_level_6, seed, server_flags,
-              FLAGS("--sweep-interval=20s", "--keep-deleted-tables=0s"));
+    story_run(story, seed, server_flags, FLAGS("--sweep-interval=20s", "--keep-deleted-tables=0s"));
 }
 
 struct answer try_call(const char *method, const char *json)
@@ -54,6 +34,13 @@ const char *view_request(const char *id, const char *query)
 {
     return TEXT("{'parent':'" CELL_INSTANCE
                 "','materializedViewId':'%s','materializedView':{'query':'%s'}}",
+                id, ask_escape(query, &arena));
+}
+
+const char *old_view_request(const char *id, const char *query)
+{
+    return TEXT("{'parent':'" CELL_INSTANCE "','materializedViewId':'%s','materializedView':{"
+                "'query':'%s','strataOmitsNulls':false}}",
                 id, ask_escape(query, &arena));
 }
 

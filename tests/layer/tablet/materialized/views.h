@@ -8,10 +8,7 @@
 
 #define VIEWS CELL_INSTANCE "/materializedViews/"
 
-/* Runs a story at feature level 6. */
 void run_with_views(void (*story)(void), uint64_t seed, const char *const *server_flags);
-/* All processes must run. */
-void set_level_of_all(const char *level);
 /* Asks any server, once. */
 struct answer try_call(const char *method, const char *json) CH_WAITS;
 /* Asks until a server is available. `pattern` is for the reply or error, with * for anything. */
@@ -20,6 +17,8 @@ struct answer expect(const char *method, const char *json, enum base_code code,
 #define CALL(method, ...) expect(method, TEXT(__VA_ARGS__), BASE_OK, "*")
 
 const char *view_request(const char *id, const char *query);
+/* For a view that keeps NULLs, as those from below level 7 do. A restore asks so. */
+const char *old_view_request(const char *id, const char *query);
 const char *query_request(const char *query);
 /* Also waits for the fill. */
 void create_view(const char *id, const char *query) CH_WAITS;

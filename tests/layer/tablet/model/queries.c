@@ -302,8 +302,7 @@ void check_query(void)
     const char *plain = replaced(replaced(query, "$source", TEXT("(%s)", source)), "@key", literal);
     struct base_bytes wanted = right_rows(plain, &arena);
     query =
-        replaced(query, "$source",
-                 is_new_level() && roll(6) == 0 ? make_view(source, &arena) : TEXT("(%s)", source));
+        replaced(query, "$source", roll(6) == 0 ? make_view(source, &arena) : TEXT("(%s)", source));
     const char *fields =
         roll(2) ? prepare(query, key, &arena)
                 : TEXT("'query':'%s'", ask_escape(replaced(query, "@key", literal), &arena));

@@ -56,10 +56,9 @@ static void tell(void *arg)
     story();
 }
 
-static void run(void (*fn)(void), const char *level)
+static void run(void (*fn)(void))
 {
     cell = cell_new(7, 2, 1, NULL);
-    cell->level = level;
     env = ch_sim_tester_env(cell->sim);
     story = fn;
     ch_sim_do(cell->sim, tell, NULL, cell_in(cell, 7200 * CH_S));
@@ -105,7 +104,7 @@ static CH_WAITS void manage_views(void)
 
 Test(tablet_cells, views_are_made_listed_changed_protected_and_deleted)
 {
-    run(manage_views, "2");
+    run(manage_views);
 }
 
 static CH_WAITS void use_views(void)
@@ -139,7 +138,7 @@ static CH_WAITS void use_views(void)
 
 Test(tablet_cells, samples_and_stats_cover_all_servers_and_nothing_outside_of_a_view)
 {
-    run(use_views, "2");
+    run(use_views);
 }
 
 /* The table's four tablets lie on both servers. Nothing is flushed. */
@@ -169,7 +168,7 @@ static CH_WAITS void sample_sizes(void)
 /* Beam divides its work by the offsets. */
 Test(tablet_cells, samples_count_rows_that_are_not_flushed)
 {
-    run(sample_sizes, "2");
+    run(sample_sizes);
 }
 
 static CH_WAITS void refusals(void)
@@ -203,7 +202,7 @@ static CH_WAITS void refusals(void)
 
 Test(tablet_cells, bad_writes_to_aggregates_leave_nothing)
 {
-    run(refusals, "2");
+    run(refusals);
 }
 
 #define TWO_ENTRIES(second) OF_TABLE "'entries':[{" ROW("a", ADD) "},{" ROW("z", "%s") "}]}", second
@@ -231,7 +230,7 @@ static CH_WAITS void misfits(void)
 
 Test(tablet_cells, a_type_mismatch_fails_only_where_it_is_applied_and_no_input_is_zero)
 {
-    run(misfits, "2");
+    run(misfits);
 }
 
 static CH_WAITS void hot_counter(void)
@@ -256,20 +255,5 @@ static CH_WAITS void hot_counter(void)
 
 Test(tablet_cells, a_hot_counter_shares_appends_and_its_tokens_leave_the_disk)
 {
-    run(hot_counter, "2");
-}
-
-static CH_WAITS void too_early(void)
-{
-    expect("CreateAuthorizedView", NEW_VIEW("v"), BASE_FAILED_PRECONDITION, "*level*");
-    expect("ModifyColumnFamilies", FAMILY("'id':'sum','create':" SUM), BASE_FAILED_PRECONDITION,
-           "*level*");
-    expect("CreateTable",
-           "{'parent':'" CELL_INSTANCE "','tableId':'u','table':{'granularity':'MICROS'}}",
-           BASE_FAILED_PRECONDITION, "*level*");
-}
-
-Test(tablet_cells, what_an_old_server_would_misread_waits_for_the_level)
-{
-    run(too_early, "1");
+    run(hot_counter);
 }

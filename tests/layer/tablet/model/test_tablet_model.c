@@ -432,6 +432,8 @@ static CH_WAITS void change_something(void)
         trouble_crash();
     if (roll(3) == 0)
         trouble_reshape();
+    if (seed % 5 >= 3 + ON_BLOCKSTORE && roll(3) == 0)
+        trouble_old_files();
     if (what < 3)
         change_family();
     else if (what < 5)
@@ -468,7 +470,7 @@ static CH_WAITS void make_table(void)
 {
     const char *families = "";
     model->micros = roll(3) == 0;
-    model->has_fields = ON_BLOCKSTORE && is_new_level() && roll(2);
+    model->has_fields = ON_BLOCKSTORE && roll(2);
     for (int i = 0; i < FAMILIES; i++) {
         model->families[i] = dice_family();
         model->families[0].kind = PLAIN;
@@ -527,9 +529,6 @@ static void run(uint64_t number)
     seed = number;
     cell_draws_thresholds = ON_BLOCKSTORE;
     world.cell = cell_new(seed, 2 + (seed % 7 < 3), 1, ON_BLOCKSTORE ? NULL : flags);
-    /* At this level servers pass reads on in another way, and files record their contents. */
-    if (seed % 5 < 3 + ON_BLOCKSTORE)
-        world.cell->level = "6";
     world.env = ch_sim_tester_env(world.cell->sim);
     alarm(PATIENCE_S); /* for a fiber that never waits */
     ch_sim_do(world.cell->sim, play, NULL, cell_in(world.cell, 600 * CH_S));
@@ -538,6 +537,7 @@ static void run(uint64_t number)
 Test(tablet_model, seeds)
 {
     static const char *const probes[] = { "crash of a server",
+                                          "files with old records",
                                           "crash of the master",
                                           "crash of a busy compactor",
                                           "SplitTablet",

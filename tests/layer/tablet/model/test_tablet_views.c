@@ -96,10 +96,9 @@ static void tell(void *arg)
     story();
 }
 
-static void run(void (*fn)(void), const char *level)
+static void run(void (*fn)(void))
 {
     cell = cell_new(7, 2, 1, NULL);
-    cell->level = level;
     story = fn;
     ch_sim_do(cell->sim, tell, NULL, cell_in(cell, 7200 * CH_S));
     cell_free(cell);
@@ -136,7 +135,7 @@ static CH_WAITS void reading(void)
 
 Test(tablet_views, a_view_reads_tables_and_views_as_they_are_now)
 {
-    run(reading, "5");
+    run(reading);
 }
 
 static CH_WAITS void missing_tables(void)
@@ -164,7 +163,7 @@ static CH_WAITS void missing_tables(void)
  * keep NOT_FOUND, and a restore relies on that when it creates logical views. */
 Test(tablet_views, a_query_of_a_missing_table_is_an_invalid_argument)
 {
-    run(missing_tables, "5");
+    run(missing_tables);
 }
 
 static void query_until_refused(void *arg)
@@ -197,7 +196,7 @@ static CH_WAITS void deleting_under_queries(void)
  * same error as an earlier one. */
 Test(tablet_views, a_table_that_is_deleted_under_a_query_is_missing_too)
 {
-    run(deleting_under_queries, "5");
+    run(deleting_under_queries);
 }
 
 static CH_WAITS void refusals(void)
@@ -232,7 +231,7 @@ static CH_WAITS void refusals(void)
 
 Test(tablet_views, a_view_that_cannot_be_read_is_refused)
 {
-    run(refusals, "5");
+    run(refusals);
 }
 
 static CH_WAITS void managing(void)
@@ -279,16 +278,5 @@ static CH_WAITS void managing(void)
 
 Test(tablet_views, views_are_listed_protected_and_deleted_with_their_instance)
 {
-    run(managing, "5");
-}
-
-static CH_WAITS void too_early(void)
-{
-    create("v", CELLS, BASE_FAILED_PRECONDITION, "*level*");
-    expect("ListLogicalViews", "{'parent':'" CELL_INSTANCE "'}", BASE_OK, "{}");
-}
-
-Test(tablet_views, a_cluster_that_may_roll_back_stores_no_view)
-{
-    run(too_early, "4");
+    run(managing);
 }

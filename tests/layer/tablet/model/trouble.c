@@ -74,6 +74,13 @@ static void reshape(void *arg)
         reached(method);
 }
 
+static void make_files_old(void *arg)
+{
+    CH_FIBER_ENTRY();
+    if (cell_make_files_old(world.cell, CELL_TABLE) > 0)
+        reached("files with old records");
+}
+
 static bool store_is_troubled;
 
 static void disturb_store(void *arg)
@@ -99,6 +106,11 @@ void trouble_crash(void)
 void trouble_reshape(void)
 {
     base_status_drop(ch_gate_spawn(&world.troubles, "reshape", reshape, NULL));
+}
+
+void trouble_old_files(void)
+{
+    base_status_drop(ch_gate_spawn(&world.troubles, "old files", make_files_old, nullptr));
 }
 
 void trouble_end(void)

@@ -40,12 +40,6 @@ static inline void reached(const char *probe)
     ch_sim_probe(world.env, probe);
 }
 
-/* Row key schemas and logical views need it. */
-static inline bool is_new_level(void)
-{
-    return strcmp(world.cell->level, "6") == 0;
-}
-
 static inline void rest(ch_time ns) CH_WAITS
 {
     ch_sleep_until(world.env, ch_in(world.env, ns));
@@ -104,6 +98,7 @@ const char *dice_view_text(const struct model_view *view);
 /* Each starts a fiber that strikes within a few milliseconds, during the caller's next call. */
 void trouble_crash(void);
 void trouble_reshape(void);
+void trouble_old_files(void);
 void trouble_store(void); /* one of cell_store.h, unless the last has not ended */
 /* Starts the processes that have ended, and returns a tabletserver to ask. */
 size_t trouble_survivor(void);

@@ -1,6 +1,7 @@
 /* story.c: see story.h. */
 #include "story.h"
 
+#include "chassis/version.h"
 #include "chassis/rpc_client.h"
 
 struct cell *cell;
@@ -26,17 +27,29 @@ void story_run(void (*story)(void), uint64_t seed, const char *const *server_fla
     story_run_on(SERVERS, story, seed, server_flags, master_flags);
 }
 
+static void run_cell(void (*story)(void))
+{
+    env = ch_sim_tester_env(cell->sim);
+    memset(written, 0, sizeof(written));
+    ch_sim_do(cell->sim, tell, &story, cell_in(cell, 3 * 3600 * CH_S));
+    cell_free(cell);
+    base_arena_free(&arena);
+}
+
 void story_run_on(size_t servers, void (*story)(void), uint64_t seed,
                   const char *const *server_flags, const char *const *master_flags)
 {
     cell = cell_new(seed, servers, 1, server_flags);
     while (master_flags && *master_flags)
         cell->masters[0].argv[cell->masters[0].argc++] = (char *)*master_flags++;
-    env = ch_sim_tester_env(cell->sim);
-    memset(written, 0, sizeof(written));
-    ch_sim_do(cell->sim, tell, &story, cell_in(cell, 3 * 3600 * CH_S));
-    cell_free(cell);
-    base_arena_free(&arena);
+    run_cell(story);
+}
+
+void story_run_at_floor(void (*story)(void), uint64_t seed)
+{
+    cell = cell_new(seed, SERVERS, 1, nullptr);
+    cell_set_level(cell, CH_LEVEL_FLOOR);
+    run_cell(story);
 }
 
 void pass_time(ch_time ns)

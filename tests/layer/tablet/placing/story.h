@@ -23,6 +23,8 @@ void story_run(void (*story)(void), uint64_t seed, const char *const *server_fla
 /* The same with another number of servers than SERVERS. */
 void story_run_on(size_t servers, void (*story)(void), uint64_t seed,
                   const char *const *server_flags, const char *const *master_flags);
+/* As story_run, in a cell that begins at the previous release's feature level. */
+void story_run_at_floor(void (*story)(void), uint64_t seed);
 
 void pass_time(ch_time ns) CH_WAITS;
 const char *key_of(int row);
