@@ -268,6 +268,11 @@ static CH_WAITS struct base_status read_span_here(struct read *read, struct tab_
     if (!read->needs_turn)
         return status;
     base_status_free(&status);
+    /* The row is probably large, so its caller would have to queue again for a stream. */
+    if (read->reply) {
+        read->reply->large = true;
+        return base_status_make(BASE_ABORTED, "the memory for large cells is full");
+    }
     *again = true;
     return take_row_back(read);
 }
