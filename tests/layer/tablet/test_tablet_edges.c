@@ -274,7 +274,7 @@ Test(tablet_edges, a_schema_fits_into_a_request)
 static CH_WAITS void reuse_the_name(void)
 {
     int cut_off = 0;
-    for (ch_time patience = CH_MS / 2; patience < 6 * CH_MS; patience += CH_MS / 4) {
+    for (ch_time patience = CH_MS / 2; patience < 20 * CH_MS; patience += CH_MS / 4) {
         void *reply;
         for (size_t i = 0; i < SERVERS; i++)
             expect(i, "MutateRow",

@@ -119,6 +119,8 @@ STORY(files_without_a_record_count_roughly)
 {
     mutate(0, 100, 1, SET("f", 1000));
     flush();
+    cr_assert_eq(cell_make_files_old(cell, CELL_TABLE), 1);
+    cr_assert_eq(row_count(30 * CH_S), 100); /* The server answers again. */
     const Strata__Tablet__V1__Estimate *all = estimate();
     cr_assert(all->rows == 100 && all->families[0]->cells == 100 && all->rough);
 }

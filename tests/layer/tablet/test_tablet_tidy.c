@@ -447,7 +447,8 @@ AT_ONE_SIZE(full_disks_get_back_a_small_expired_part)
     later(2 * HOUR);
     EXPECT(.stored = 100);
     blk_double_faults(&(struct blk_double_faults){ .full = "no space" });
-    /* A server learns of full disks from a write. */
+    /* A server learns of full disks from a write, unless it has asked in the last three seconds. */
+    pass_time(3 * CH_S);
     cr_assert_eq(
         base_status_drop(cell_set(client, "row", "q", 1000, BASE_BYTES_EMPTY, cell_in(cell, CH_S))),
         BASE_RESOURCE_EXHAUSTED);

@@ -29,10 +29,15 @@ static void set_mode(size_t i, const char *mode)
         names, base_arena_printf(&bed.arena, "/local/machines/%s", server(i)->host), mode, true);
 }
 
-/* Until this is called, no block is coded. */
+/* No block is coded before this restarts the masters. */
 static void allow_coding(void)
 {
-    names_double_publish(names, "/local/settings/live/cold-after", "2s", true);
+    for (size_t i = 0; i < bed.cluster.master_count; i++) {
+        struct blk_cluster_node *master = &bed.cluster.masters[i];
+        ch_sim_kill(master->node);
+        blk_cluster_node_set(master, "cold-after", "2s");
+        blk_cluster_node_start(master);
+    }
 }
 
 /* Flags may be changed until time passes. */

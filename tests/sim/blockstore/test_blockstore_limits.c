@@ -246,6 +246,7 @@ static void stand_still(void *arg)
         ch_sim_disk_delay(cluster.servers[i].node, 1 * CH_MS, 1 * CH_MS);
     ch_gate_close(&gate);
     ch_gate_join_always(&gate);
+    (void)!ch_sleep_until(env, ch_in(env, CH_S));
     cr_assert_eq(stalled->value, 0);
     base_arena_free(&arena);
     blk_writer_close(writer);

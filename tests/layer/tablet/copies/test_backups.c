@@ -51,7 +51,7 @@ Test(backups, a_crash_at_any_step_loses_and_leaves_nothing)
                                           "backup_restore",    "tablet_adopt", "backup_remove" };
     for (size_t i = 0; i < sizeof(points) / sizeof(points[0]); i++) {
         point = points[i];
-        story_run(crash_story, i, NULL, NULL);
+        story_run(crash_story, i, NULL, FLAGS(KEEP_NONE));
     }
 }
 
@@ -79,7 +79,7 @@ static CH_WAITS void reshape_story(void)
 
 Test(backups, tablets_split_merge_and_move_between_the_flush_and_the_link)
 {
-    story_run(reshape_story, 1, NULL, FLAGS("--balance=false"));
+    story_run(reshape_story, 1, NULL, FLAGS("--balance=false", KEEP_NONE));
 }
 
 static CH_WAITS void early_drop_story(void)
@@ -123,7 +123,7 @@ static CH_WAITS void expiry_story(void)
 
 Test(backups, a_backup_expires_and_its_copy_stays)
 {
-    story_run(expiry_story, 1, NULL, NULL);
+    story_run(expiry_story, 1, NULL, FLAGS(KEEP_NONE));
 }
 
 static CH_WAITS enum base_code snapshot(int id)
@@ -170,5 +170,5 @@ static CH_WAITS void large_story(void)
 
 Test(backups, a_table_of_many_tablets)
 {
-    story_run(large_story, 1, NULL, NULL);
+    story_run(large_story, 1, NULL, FLAGS(KEEP_NONE));
 }

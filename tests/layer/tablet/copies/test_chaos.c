@@ -321,7 +321,7 @@ Test(chaos, seeds)
         story_run(
             chaos_story, seed,
             FLAGS("--memtable-bytes=16KiB", "--log-segment-bytes=32KiB", "--compactor-bytes=8KiB"),
-            FLAGS("--sweep-interval=20s"));
+            FLAGS("--sweep-interval=20s", KEEP_NONE));
     }
     fprintf(stderr, "%d changes, %d resumes, %d splits, %d merges, %d backups\n", seen.changes,
             seen.resumes, seen.splits, seen.merges, seen.backups);

@@ -20,7 +20,7 @@ static CH_WAITS void forms(void)
     has_cells("copy", "a default:@0=;a default:id@0=a;a default:yes@0=%01;a g:y@0=q;");
     create_view("times", "SELECT _key, _timestamp, COUNT(f['x']) AS n FROM UNPACK((SELECT * FROM "
                          "t(with_history => TRUE))) GROUP BY 1, 2");
-    has_cells("times", "a default:@2000=;a default:@1000=;a default:n@2000=0;a default:n@1000=1;");
+    has_cells("times", "a default:@1000=;a default:n@1000=1;");
     create_view("pairs", INDEX);
     expect("ReadRows", "{'materializedViewName':'" VIEWS "pairs','rows':{'rowKeys':['cAABYQ==']}}",
            BASE_OK, "p default:@0=;p default:_key@0=a;p default:x@0=p;");

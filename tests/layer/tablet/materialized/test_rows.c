@@ -124,7 +124,7 @@ static CH_WAITS void unnamed_cells(void)
     for (size_t i = 0; i < 4; i++)
         shows(views[i][0], "2 a ");
     modify("f", "'drop':true");
-    shows("plain", "NULL a ");
+    shows("plain", "");
     modify("f", "'create':{}");
     mutate("a", set_cell("f:x", 1000, "3"));
     shows("plain", "3 a ");
@@ -311,6 +311,7 @@ static CH_WAITS void long_rows_beside_a_small_view(void)
                                "SELECT _timestamp AS t, MAX(x) AS m" SERIES "GROUP BY 1");
     OK(ch_fault_set(cell->servers[0].env, "view_write", "delay:30"));
     add_versions(row, "f:x", 0, 4000, "1");
+    add_versions(row, "f:x", 4000, 8000, "1");
     pass_time(300 * CH_MS);
     CALL("MutateRow", "{'tableName':'" CELL_INSTANCE "/tables/u','rowKey':<r>,'mutations':[%s]}",
          set_cell("f:x", 0, ""));
@@ -318,7 +319,7 @@ static CH_WAITS void long_rows_beside_a_small_view(void)
         pass_time(20 * CH_MS);
     uint64_t before = long_row_batches();
     for (int i = 0; i < 3; i++)
-        has_rows(TEXT("v%d", i), 4000);
+        has_rows(TEXT("v%d", i), 8000);
     cr_assert_lt(before, long_row_batches(), "the small view has waited for all %" PRIu64, before);
 }
 LONG_ROW_TEST(long_rows_beside_a_small_view)

@@ -139,12 +139,13 @@ static CH_WAITS void failures(void)
           "*same key*" },
         { "SELECT _key, i FROM t, UNNEST([1, 1]) AS i WHERE _key = 'c' ORDER BY _key, i",
           "*same key*" },
-        { "SELECT i FROM t, UNNEST(GENERATE_ARRAY(1, 50000)) AS i WHERE _key = 'c' GROUP BY i",
+        { "SELECT i, REPEAT('x', 200) AS x FROM t, UNNEST(GENERATE_ARRAY(1, 50000)) AS i WHERE "
+          "_key = 'c' GROUP BY i, x",
           "*too many*" },
         { "SELECT _key FROM t, UNNEST(GENERATE_ARRAY(1, 50000)), UNNEST(GENERATE_ARRAY(1, 50000)) "
           "WHERE _key = 'c' GROUP BY 1",
           "*computes too much*" },
-        { "SELECT f['no'] AS _key FROM t WHERE _key = 'c' GROUP BY 1", "*has 0 bytes*" },
+        { "SELECT SUBSTR(f['x'], 2) AS _key FROM t WHERE _key = 'c' GROUP BY 1", "*has 0 bytes*" },
         { "SELECT _key, TIMESTAMP '1960-01-01' AS _timestamp FROM t WHERE _key = 'c' ORDER BY 1",
           "*before 1970*" },
         { "SELECT _key, HLL_COUNT.MERGE(f['x']) AS n FROM t WHERE _key = 'c' GROUP BY 1",
@@ -245,8 +246,11 @@ static CH_WAITS void full_disks(void)
 {
     write_numbers(0, 2, 0, 0);
     mutate("other", set_cell("g:y", 0, ""));
-    create_view("by_x", INDEX);
-    create_view("counts", COUNTS);
+    /* A row with a NULL key stays in these views, so its change is one that has to wait. */
+    CALL("CreateMaterializedView", "%s", old_view_request("by_x", INDEX));
+    CALL("CreateMaterializedView", "%s", old_view_request("counts", COUNTS));
+    await_view("by_x");
+    await_view("counts");
     fault_writes("fail");
     write_numbers(2, 3, 0, 0);
     set_full(true);
@@ -357,7 +361,9 @@ static CH_WAITS void add_columns(int from, int to)
 static CH_WAITS void wide_row(void)
 {
     add_columns(0, 9000);
-    create_view("keys", "SELECT k, _key FROM t, UNNEST(MAP_KEYS(f)) AS k ORDER BY k, _key");
+    create_view(
+        "keys",
+        "SELECT k, _key, REPEAT('x', 2450) AS v FROM t, UNNEST(MAP_KEYS(f)) AS k ORDER BY k, _key");
     cr_assert_str_eq(result_of("SELECT COUNT(*) FROM keys"), "9000 ");
     add_columns(9000, 10000);
     shows("keys", "");
@@ -371,7 +377,7 @@ static CH_WAITS void wide_row(void)
     expect("ListViewStates", "{}", BASE_OK, "*250000 cells*");
 }
 
-Test(materialized, a_row_may_have_about_9000_results_and_250000_cells)
+Test(materialized, a_row_may_have_24_mib_of_results_and_250000_cells)
 {
     run_with_views(wide_row, 1, NULL);
 }
@@ -390,7 +396,7 @@ static CH_WAITS void uncovering(void)
     pass_time(60 * CH_S);
     cr_assert_gt(tablets_of(CELL_TABLE)->tablets[0]->n_files, tablet->n_files);
     cr_assert_str_eq(result_of(INDEX), "NULL a ");
-    shows("by_x", "NULL a ");
+    shows("by_x", "");
 }
 
 Test(materialized, an_uncovered_version_leaves_the_view_when_it_is_collected)

@@ -8,7 +8,7 @@
 
 void run_with_views(void (*story)(void), uint64_t seed, const char *const *server_flags)
 {
-    story_run(story, seed, server_flags, FLAGS("--sweep-interval=20s", "--keep-deleted-tables=0s"));
+    story_run(story, seed, server_flags, FLAGS("--sweep-interval=20s", KEEP_NONE));
 }
 
 struct answer try_call(const char *method, const char *json)

@@ -18,6 +18,8 @@ extern uint64_t written[ROWS]; /* what each row must hold; 0: nothing */
 
 /* Both lists of flags end with NULL, or are NULL. */
 #define FLAGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+/* A flag of the master, for a story in which a deleted table must leave no files. */
+#define KEEP_NONE "--keep-deleted-tables=0s"
 void story_run(void (*story)(void), uint64_t seed, const char *const *server_flags,
                const char *const *master_flags);
 /* The same with another number of servers than SERVERS. */

@@ -43,7 +43,7 @@ static CH_WAITS void masters_work(void)
     make_presplit(TABLETS);
     for (int row = 0; row < ROWS; row += 200)
         write_row(client, row);
-    pass_time(130 * CH_S);
+    pass_time(250 * CH_S); /* The last flush of the root lists files too. */
     work_for("2,000 new tablets");
     pass_time(60 * CH_S);
     struct work work = work_for("an idle minute");
@@ -64,7 +64,7 @@ static CH_WAITS void masters_work(void)
 
 Test(many, the_masters_work_grows_with_what_changes)
 {
-    story_run(masters_work, 1, NULL, FLAGS("--balance=false"));
+    story_run(masters_work, 1, NULL, FLAGS("--balance=false", KEEP_NONE));
 }
 
 /* Spreads METADATA's tablets over all servers, and gives them unflushed writes. */
@@ -107,7 +107,7 @@ static CH_WAITS void split_metadata(void)
 
 Test(many, metadata_splits_and_outlives_crashes_and_stops)
 {
-    story_run(split_metadata, 1, FLAGS("--metadata-split-bytes=4KiB"),
+    story_run(split_metadata, 1, FLAGS("--metadata-split-bytes=3KiB"),
               FLAGS("--balance=false", "--sweep-interval=60s"));
 }
 
