@@ -4,6 +4,7 @@
  * calls wait for it as they would on a core of its own. docs/internals/scale.md has the method.
  *
  * With --test the cell is small, and CPU time does not count, so each run is the same. */
+#include "chassis/version.h"
 #include "world.h"
 
 enum { SNAPSHOT_BYTES = 8 << 20, BALANCE_BYTES_PER_S = 32 << 20, SURVEYS_A_COPY_MAX = 12 };
@@ -27,6 +28,9 @@ static int master_main(struct ch_env *env, void *unused)
                                            .balance_bytes_per_s = BALANCE_BYTES_PER_S,
                                            .snapshot_bytes_min = SNAPSHOT_BYTES };
     ch_log_set(env, "blockmaster", CH_LOG_ERROR);
+    char level[12];
+    snprintf(level, sizeof level, "%u", ch_program_level());
+    ch_cell_level_learn(env, base_bytes_str(level));
     bench_must(ch_server_new(env, &(struct ch_server_options){ .address = MASTER }, &server));
     bench_must(blk__master_open(env, &options, server, &master));
     bench_must(ch_server_start(server));
