@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "chassis/version.h"
 #include "cipher.h"
 
 #define UNFINISHED "unfinished"
@@ -148,7 +147,7 @@ struct base_status bak_s3_for_cluster(struct ch_env *env, struct base_arena *are
                                       bak_s3_access **access)
 {
     struct ch_s3_access found;
-    BASE_TRY(ch_s3_access_for_cluster(env, CH_LEVEL_FLOOR, arena, &found));
+    BASE_TRY(ch_s3_access_for_cluster(env, arena, &found));
     *access = message_of(found, arena);
     return BASE_STATUS_OK;
 }

@@ -6,7 +6,6 @@
 
 #define CH_CHOSEN_JOB "txserver"
 enum { CH_CHOSEN_LEVEL = 6, CH_CHOSEN_MIN = 3, CH_CHOSEN_MAX = 256 };
-enum { CH_TASK_SILENT_LEVEL = 7 };
 
 /* The txservers write this name. It begins with CH_TASK_CHOSEN or CH_TASK_NONE for each index, as
  * in "+-++", and the rest is their own. The same command adds the new tasks to the job, and stops

@@ -30,13 +30,9 @@ struct ch_s3_access {
  * comes from the environment, or else from the profile. It sends no request. */
 struct base_status ch_s3_access_find(struct ch_env *env, struct base_arena *arena,
                                      struct ch_s3_access *access) CH_WAITS BASE_MUST_CHECK;
-/* The same without a profile, and without any check. */
-struct ch_s3_access ch_s3_access_from_environment(struct base_arena *arena);
-/* ch_s3_access_find for a cluster of this feature level to store. It refuses a session token, and
- * puts a small CA bundle's contents in place of its path. Below level 4 it leaves a CA bundle out,
- * and refuses the other options. */
-struct base_status ch_s3_access_for_cluster(struct ch_env *env, uint32_t level,
-                                            struct base_arena *arena,
+/* ch_s3_access_find for a cluster to store. It refuses a session token, and puts a small CA
+ * bundle's contents in place of its path. */
+struct base_status ch_s3_access_for_cluster(struct ch_env *env, struct base_arena *arena,
                                             struct ch_s3_access *access) CH_WAITS BASE_MUST_CHECK;
 
 /* A client of the bucket that `url` lies in. It copies `access`, and sends no request. */

@@ -48,7 +48,6 @@ bool ch_share_cores(const char *a, const char *b);
 #define CH_SCALING_ACTIVE "active"
 /* The operator's switch, "on" or "off". Scaling is off without it. */
 #define CH_SCALING_SWITCH_NAME "/%s/settings/scaling"
-enum { CH_SCALING_LEVEL = 6 };
 /* A job's own master asks for at least N tasks by writing "N reason"; the second %s is the job. The
  * reason completes "The job gets N tasks for". The job's maximum and the machines still limit N. */
 #define CH_SCALING_WANTS_NAME "/%s/scaling/wants/%s"

@@ -10,7 +10,7 @@
 
 #include "s3_int.h"
 
-enum { FILE_BYTES_MAX = 4 << 20, STORED_CA_BYTES_MAX = 32 << 10, OPTIONS_LEVEL = 4 };
+enum { FILE_BYTES_MAX = 4 << 20, STORED_CA_BYTES_MAX = 32 << 10 };
 
 enum setting {
     /* Credentials, which all come from one source. */
@@ -95,7 +95,7 @@ static bool uses_tls(const char *endpoint)
     return !*endpoint || strncasecmp(endpoint, "https:", strlen("https:")) == 0;
 }
 
-/* Leaves out what has no effect, so that a cluster below level 4 can store the rest. */
+/* Leaves out what has no effect. */
 static struct ch_s3_access access_of(const struct settings *settings, struct base_arena *arena)
 {
     const char *const *of = settings->of;
@@ -119,12 +119,6 @@ static struct ch_s3_access access_of(const struct settings *settings, struct bas
         .session_token = base_bytes_str(web ? "" : of[SESSION_TOKEN]),
         .options = web || options->ca_file.len || options->addressing_style.len ? options : NULL,
     };
-}
-
-struct ch_s3_access ch_s3_access_from_environment(struct base_arena *arena)
-{
-    struct settings settings = environment_read(arena);
-    return access_of(&settings, arena);
 }
 
 /* ---- profiles ---- */
@@ -349,8 +343,8 @@ static CH_WAITS struct base_status ca_include(struct ch_env *env, struct base_ar
     return BASE_STATUS_OK;
 }
 
-struct base_status ch_s3_access_for_cluster(struct ch_env *env, uint32_t level,
-                                            struct base_arena *arena, struct ch_s3_access *access)
+struct base_status ch_s3_access_for_cluster(struct ch_env *env, struct base_arena *arena,
+                                            struct ch_s3_access *access)
 {
     BASE_TRY(ch_s3_access_find(env, arena, access));
     ch_s3_options *options = access->options;
@@ -361,15 +355,6 @@ struct base_status ch_s3_access_for_cluster(struct ch_env *env, uint32_t level,
                                 "identity");
     if (!options)
         return BASE_STATUS_OK;
-    if (level >= OPTIONS_LEVEL) {
-        BASE_TRY(path_check(options->token_file, "the web identity's token"));
-        return options->ca_file.len ? ca_include(env, arena, options) : BASE_STATUS_OK;
-    }
-    if (options->token_file.len || options->addressing_style.len)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "%s needs feature level %d; run `strata upgrade finish` first",
-                                options->token_file.len ? "a web identity" : "an addressing style",
-                                OPTIONS_LEVEL);
-    access->options = NULL; /* 1.1.0 accepted the command, and relied on the machines' CAs */
-    return BASE_STATUS_OK;
+    BASE_TRY(path_check(options->token_file, "the web identity's token"));
+    return options->ca_file.len ? ca_include(env, arena, options) : BASE_STATUS_OK;
 }

@@ -1,5 +1,5 @@
 /* The S3 client chooses addresses and credentials as Amazon's tools do, and a cluster stores only
- * what its feature level allows. Nothing here sends a request. */
+ * what its machines can use. Nothing here sends a request. */
 #include <stdlib.h>
 
 #include "chassis/sim.h"
@@ -178,26 +178,20 @@ static CH_WAITS void storing(void)
     setenv("AWS_ACCESS_KEY_ID", "a", 1);
     setenv("AWS_SECRET_ACCESS_KEY", "b", 1);
     file_write("AWS_CA_BUNDLE", "/ca", pem);
-    OK(ch_s3_access_for_cluster(env, 3, &arena, &found));
-    cr_assert_null(found.options);
-    OK(ch_s3_access_for_cluster(env, 4, &arena, &found));
+    OK(ch_s3_access_for_cluster(env, &arena, &found));
     IS(ch_bytes_of(found.options->ca_pem), pem);
     IS(ch_bytes_of(found.options->ca_file), "");
     file_write("AWS_CA_BUNDLE", "/ca", base_arena_printf(&arena, "%s%100000s", pem, ""));
-    OK(ch_s3_access_for_cluster(env, 4, &arena, &found));
+    OK(ch_s3_access_for_cluster(env, &arena, &found));
     IS(ch_bytes_of(found.options->ca_file), "/ca");
     file_write("AWS_CA_BUNDLE", "/ca", base_arena_printf(&arena, "%s PRIVATE KEY-----", pem));
-    FAILS(BASE_INVALID_ARGUMENT, ch_s3_access_for_cluster(env, 4, &arena, &found));
-    unsetenv("AWS_CA_BUNDLE");
-    setenv("AWS_S3_ADDRESSING_STYLE", "virtual", 1);
-    FAILS(BASE_FAILED_PRECONDITION, ch_s3_access_for_cluster(env, 3, &arena, &found));
+    FAILS(BASE_INVALID_ARGUMENT, ch_s3_access_for_cluster(env, &arena, &found));
     clearenv();
     setenv("AWS_ROLE_ARN", "r", 1);
     setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "token", 1);
-    FAILS(BASE_FAILED_PRECONDITION, ch_s3_access_for_cluster(env, 3, &arena, &found));
-    FAILS(BASE_INVALID_ARGUMENT, ch_s3_access_for_cluster(env, 4, &arena, &found));
+    FAILS(BASE_INVALID_ARGUMENT, ch_s3_access_for_cluster(env, &arena, &found));
     setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "/token", 1);
-    OK(ch_s3_access_for_cluster(env, 4, &arena, &found));
+    OK(ch_s3_access_for_cluster(env, &arena, &found));
 }
 
 static void on_fiber(void *arg)
@@ -232,7 +226,7 @@ Test(s3, each_setting_comes_from_the_environment_or_else_from_the_profile)
     run(one_by_one);
 }
 
-Test(s3, a_cluster_stores_options_from_level_4_on)
+Test(s3, a_cluster_stores_what_its_machines_can_use)
 {
     run(storing);
 }
