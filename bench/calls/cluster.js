@@ -108,7 +108,7 @@ class Cluster {
 
   async startHosts(ports = FREE_PORTS) {
     if (this.machines > 1) this.makeHosts();
-    this.strata('cell', 'init', ...this.machineFlags(1), ...ports);
+    this.strata('cluster', 'init', ...this.machineFlags(1), ...ports);
     for (const host of this.hosts.slice(1)) this.on(host, ...this.joinArguments(host, this.strata('machine', 'token')));
     if (this.machines > 1) await retry(() => this.checkReplicated());
   }
@@ -156,7 +156,7 @@ class Cluster {
   // A token as Google's libraries sign it.
   token(project) {
     if (!this.keys[project]) {
-      this.strata('key', 'create', '--project', project, '--role', 'admin', project);
+      this.strata('credentials', 'create', '--project', project, '--role', 'admin', project);
       this.keys[project] = JSON.parse(fs.readFileSync(`${this.dir}/${project}.json`));
     }
     const key = this.keys[project], now = Math.floor(Date.now() / 1000);

@@ -23,7 +23,7 @@ class ShardedStrata extends Strata {
 
   // Each range's shard and leader.
   ranges(project) {
-    return this.cluster.table('groups', '--project', project).map(words => words.slice(0, 2));
+    return this.cluster.table('entity-groups', '--project', project).map(words => words.slice(0, 2));
   }
 
   // The txservers give each shard to the task of its remainder, so they undo no move of this.
@@ -40,9 +40,9 @@ class ShardedStrata extends Strata {
     const first = Number(this.ranges('sharded')[0][0].split('-')[1]);
     for (let part = 1; part < SHARDS.sharded; part++) {
       const from = `Bench/'${keyOf(options.rows * part / SHARDS.sharded)}'`;
-      this.cluster.strata('groups', 'move', from, '-', String((first + part) % SHARDS.sharded), '--project', 'sharded');
+      this.cluster.strata('entity-groups', 'move', from, '-', String((first + part) % SHARDS.sharded), '--project', 'sharded');
     }
-    this.cluster.strata('groups', 'move', SECOND_ACCOUNT, '-', String(first % SHARDS.sharded), '--project', 'sharded');
+    this.cluster.strata('entity-groups', 'move', SECOND_ACCOUNT, '-', String(first % SHARDS.sharded), '--project', 'sharded');
     this.isFilled = true;
   }
 

@@ -17,14 +17,14 @@ const threadSeconds = pid => Number(procEntry(pid, 'schedstat').split(' ')[0]) /
 
 // The first shard of the database, and others with a leader of their own.
 function ownersOf(cluster, count) {
-  const [[first]] = cluster.table('groups', '--project', PROJECT), shards = cluster.table('shards'), owners = new Map();
+  const [[first]] = cluster.table('entity-groups', '--project', PROJECT), shards = cluster.table('shards'), owners = new Map();
   for (const [shard, leader] of [shards.find(([shard]) => shard === first), ...shards]) if (leader !== 'none' && !owners.has(leader)) owners.set(leader, shard);
   if (owners.size < count) throw new Error(`only ${owners.size} txservers lead a shard`);
   return [...owners.values()].slice(0, count).map(shard => shard.split('-')[1]);
 }
 
 function checkLayout(cluster, { machines, owners }) {
-  const leaders = new Set(cluster.table('groups', '--project', PROJECT).map(words => words[1])).size;
+  const leaders = new Set(cluster.table('entity-groups', '--project', PROJECT).map(words => words[1])).size;
   const endpoints = cluster.strata('ps').match(/^queryserver\/.* running /gm).length;
   if (leaders !== owners || endpoints !== machines) throw new Error(`the database has ${leaders} leaders and ${endpoints} queryservers`);
 }
@@ -52,7 +52,7 @@ async function arrange(cluster, layout) {
   await cluster.load();
   await awaitLeaders(cluster, layout.machines);
   for (const [part, shard] of ownersOf(cluster, layout.owners).entries())
-    if (part) cluster.strata('groups', 'move', `Order/${Math.ceil(options.rows * part / layout.owners)}`, '-', shard, '--project', PROJECT);
+    if (part) cluster.strata('entity-groups', 'move', `Order/${Math.ceil(options.rows * part / layout.owners)}`, '-', shard, '--project', PROJECT);
   await retry(() => checkLayout(cluster, layout));
 }
 

@@ -36,7 +36,7 @@ script(async () => {
   const writers = [rowWriter(), ...Array.from({ length: 3 }, () => appender(datastore, () => running, 10))];
   await writesGoOnAfter('the start', () => {});
   await writesGoOnAfter("kill -9 of the shard's leader and of the Datastore server", async () => {
-    const [leader] = /txserver\/\d+/.exec(await strata('groups', '--project', 'cities'));
+    const [leader] = /txserver\/\d+/.exec(await strata('entity-groups', '--project', 'cities'));
     for (const task of [leader, 'queryserver/0']) await strata('kill', task, '-9');
   });
   await writesGoOnAfter('kill -9 of the machine that serves Bigtable', async () => {

@@ -6,7 +6,7 @@ const { assert, check, script, strata, until } = require('./check');
 const { appender, bad, commits, judge } = require('./lists');
 
 const rounds = Number(process.env.ROUNDS || 4), datastore = new Datastore({ projectId: 'cities' });
-const groups = async (...args) => (await strata('groups', ...args, '--project', 'cities')).trim().split('\n').slice(1).map(row => row.trim().split(/ {2,}/));
+const groups = async (...args) => (await strata('entity-groups', ...args, '--project', 'cities')).trim().split('\n').slice(1).map(row => row.trim().split(/ {2,}/));
 const below = bound => Math.floor(Math.random() * bound);
 
 const someCommits = (from = commits()) => until('transactions go on', () => commits() > from + 30);
@@ -42,7 +42,7 @@ script(async () => {
   });
   await check('the first commit of a sharded database aborts no open transaction', async () => {
     const empty = new Datastore({ projectId: 'empty' }), keys = [1, 2, 3].map(id => empty.key(['Item', id])), open = keys.map(() => empty.transaction());
-    await strata('groups', 'move', 'Item/2', '-', '1', '--project', 'empty');
+    await strata('entity-groups', 'move', 'Item/2', '-', '1', '--project', 'empty');
     for (const [i, transaction] of open.entries()) {
       await transaction.run();
       await transaction.get(keys[i]);
@@ -61,8 +61,8 @@ script(async () => {
   await check('the history is strictly serializable, and all that was acknowledged is there', () => judge(datastore));
   await check('a backup of it is restored into a database that is spread in another way', async () => {
     const folder = `${process.env.STRATA_DIR}/backup`, name = project => `projects/${project}/databases/(default)`, copy = new Datastore({ projectId: 'copy' });
-    await strata('groups', 'move', '-', 'List/l3', '2', '--project', 'copy');
-    await strata('groups', 'move', 'List/l3', '-', '3', '--project', 'copy');
+    await strata('entity-groups', 'move', '-', 'List/l3', '2', '--project', 'copy');
+    await strata('entity-groups', 'move', 'List/l3', '-', '3', '--project', 'copy');
     await strata('backup', 'create', folder);
     await strata('backup', 'restore', folder, '--database', name('cities'), '--as', name('copy'));
     const all = async from => (await from.runQuery(from.createQuery('List')))[0].map(list => [list.name, list.ids]);

@@ -44,9 +44,9 @@ function signal(name, which) {
 const ways = {
   killed: [name => strata('zone', 'stop', name, '-9'), name => strata('zone', 'start', name)],
   paused: [name => signal(name, 'SIGSTOP'), name => signal(name, 'SIGCONT')],
-  'cut off': [name => strata('zone', 'cut', name), name => strata('zone', 'mend', name)],
-  'cut off, inwards': [name => strata('zone', 'cut', name, 'in'), name => strata('zone', 'mend', name)],
-  'cut off, outwards': [name => strata('zone', 'cut', name, 'out'), name => strata('zone', 'mend', name)],
+  'cut off': [name => strata('zone', 'partition', name), name => strata('zone', 'heal', name)],
+  'cut off, inwards': [name => strata('zone', 'partition', name, 'in'), name => strata('zone', 'heal', name)],
+  'cut off, outwards': [name => strata('zone', 'partition', name, 'out'), name => strata('zone', 'heal', name)],
 };
 
 // The zone whose loss hurts: the one that leads what is written here. All writes are of one database, so of one shard; it is the shard

@@ -3,9 +3,9 @@
 # seconds here, so the cell works only if they renew themselves.   attacks.sh STRATA
 . "$(dirname "$0")/story.sh"
 story_begin 5
-refused 'unknown flag --nmae' on 1 "$strata" cell init --advertise "$net.1" --nmae prod # and leaves no cell
-refused 'without a port' on 1 "$strata" cell init --advertise 0.0.0.0
-on 1 "$strata" cell init --advertise "$net.1" --name prod --certificate-lifetime 30s
+refused 'unknown flag --nmae' on 1 "$strata" cluster init --advertise "$net.1" --nmae prod # and leaves no cell
+refused 'without a port' on 1 "$strata" cluster init --advertise 0.0.0.0
+on 1 "$strata" cluster init --advertise "$net.1" --name prod --certificate-lifetime 30s
 cp -r h1/credentials expired
 first_master=$(pgrep -f "clustermaster --listen=$net.1:")
 grep -qz '^STRATA_MEMORY_LIMIT=[1-9]' "/proc/$first_master/environ" || fail "the clustermaster has no memory limit"
@@ -36,7 +36,7 @@ admin machine cordon m4 # it plays the thief, and a machine has more rights over
 step "a machine's own user"
 refused 'for administrators' on 4 "$strata" job kill queryserver --yes
 refused 'for administrators' on 4 "$strata" machine token
-refused 'for administrators' on 4 "$strata" key create --project shop thief
+refused 'for administrators' on 4 "$strata" credentials create --project shop thief
 refused 'only on a machine that has a clustermaster' on 4 "$strata" admin recover eve
 refused 'for administrators' on 2 "$strata" machine forget m3 --yes
 

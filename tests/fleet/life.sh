@@ -19,10 +19,10 @@ host_new() {
   eventually grep -q 'waiting for strata cluster init' "h$1.log"
 }
 cell_begin() {
-  on 1 "$strata" cell init --advertise "$net.1" --name "$1" "${@:2}"
+  on 1 "$strata" cluster init --advertise "$net.1" --name "$1" "${@:2}"
   context_join 1 anna
   rm -f web.json
-  "$strata" key create --project shop web
+  "$strata" credentials create --project shop web
   cp "config/strata/contexts/$1/admin/cell.pem" roots.pem
 }
 master_host() { "$strata" masters | awk '/:7340 .* leader /{print substr($2, 2)}'; }
@@ -94,7 +94,7 @@ eventually says 'last good +2' "$strata" backup schedule
 
 step "back to the old version"
 says 'version 9.2.0.*upgrade finish keeps it' "$strata" upgrade status
-says 'version 9.1.0, feature level [0-9]+$' "$strata" upgrade back
+says 'version 9.1.0, feature level [0-9]+$' "$strata" upgrade rollback
 writes_go_on
 
 step "a backup; everything is destroyed; a new cell gets it back"

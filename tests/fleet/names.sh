@@ -14,12 +14,12 @@ echo "nameserver $net.254" >resolv.conf
 mount --bind hosts /etc/hosts
 mount --bind resolv.conf /etc/resolv.conf
 
-on 1 "$strata" cell init --advertise pod1.strata.test
+on 1 "$strata" cluster init --advertise pod1.strata.test
 context_join 1 anna
 for i in 2 3; do on $i "$strata" $("$strata" machine token | sed -n "s/NAME/m$i/; s/ITS_ADDRESS/pod$i.strata.test/; s/^strata //p"); done
 eventually whole
 for address in $(awk '/pod1/ {print $1}' hosts); do : <"/dev/tcp/$address/7340"; done
-"$strata" key create --project shop web
+"$strata" credentials create --project shop web
 cp h1/credentials/cell.pem roots.pem
 load_start pod{1,2,3}.strata.test
 writes_go_on

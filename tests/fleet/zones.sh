@@ -5,16 +5,16 @@
 story_begin 3
 
 step "a cell with data"
-on 1 "$strata" cell init --advertise "$net.1" --name north
+on 1 "$strata" cluster init --advertise "$net.1" --name north
 context_join 1 anna
-"$strata" key create --project shop web
+"$strata" credentials create --project shop web
 cp h1/credentials/cell.pem roots.pem
 load_start "$net.1"
 writes_go_on
 
 step "a second zone and a witness"
-on 2 "$strata" cell init --advertise "$net.2" --name south --zone-of north
-on 3 "$strata" cell init --advertise "$net.3" --name tower --zone-of north --witness
+on 2 "$strata" cluster init --advertise "$net.2" --name south --zone-of north
+on 3 "$strata" cluster init --advertise "$net.3" --name tower --zone-of north --witness
 context_join 3 anna
 context_join 2 anna
 refused 'north too' "$strata" zones connect south tower
@@ -62,27 +62,27 @@ load_stop
 eventually client check "$net.1"
 
 step "a key that one zone deletes is refused in the other"
-says '^north/.* shop ' "$strata" --context south key list
-"$strata" --context north key delete "$(node -p 'require("./web.json").private_key_id')"
+says '^north/.* shop ' "$strata" --context south credentials list
+"$strata" --context north credentials delete "$(node -p 'require("./web.json").private_key_id')"
 eventually refused UNAUTHENTICATED client digest "$net.2"
 
 step "a project is deleted with its keys of all zones, which needs a context for each"
-for zone in north south tower; do "$strata" --context $zone key create --project blog blog-$zone; done
+for zone in north south tower; do "$strata" --context $zone credentials create --project blog blog-$zone; done
 south put Post/1 '{}' --project blog
 south table create posts --project blog
-eventually says '^tower/.* blog ' "$strata" --context north key list
+eventually says '^tower/.* blog ' "$strata" --context north credentials list
 mv config/strata/contexts/tower tower-context
 refused 'nothing has changed: zone tower: .* context' "$strata" --context north project delete blog --yes
 mv tower-context config/strata/contexts/tower
 says 'project blog is deleted' "$strata" --context north project delete blog --yes
-for zone in north south tower; do ! "$strata" --context $zone key list | grep blog || fail "$zone has a key of the project"; done
+for zone in north south tower; do ! "$strata" --context $zone credentials list | grep blog || fail "$zone has a key of the project"; done
 ! south project list | grep blog || fail "the project is left in south"
 
 step "the first zone is lost for good, removed and replaced"
 north_begin() {
   host_kill 1
   rm -rf h1 config/strata/contexts/north
-  on 1 "$strata" cell init --advertise "$net.1" --name north "$@"
+  on 1 "$strata" cluster init --advertise "$net.1" --name north "$@"
   context_join 1 anna
 }
 north_begin

@@ -171,7 +171,7 @@ static CH_WAITS int remove_key(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_credentials_commands[] = {
-    { "credentials", NULL, "Manage the service-account keys of clients", .old_name = "key" },
+    { "credentials", NULL, "Manage the service-account keys of clients" },
     { "credentials create", "[NAME|-]",
       "Write a new service-account key to NAME.json, or with - to stdout",
       "credentials create --project shop --role reader reports", create, CLI_CLUSTER | CLI_TIMED,

@@ -1,4 +1,4 @@
-/* join.c: `strata cell init` begins a fleet on this computer. `strata machine token` invites
+/* join.c: `strata cluster init` begins a fleet on this computer. `strata machine token` invites
  * another computer, and `strata machine join` is the answer there. Administrators join in the same
  * way. */
 #include <openssl/pem.h>
@@ -108,7 +108,7 @@ struct base_status cli_fleet_start(struct cli *cli)
     return status;
 }
 
-/* ---- strata cell init ---- */
+/* ---- strata cluster init ---- */
 
 static CH_WAITS struct base_status cell_make(struct cli *cli, const char *cell, const char *machine,
                                              const char *address, int64_t lifetime_s)

@@ -620,7 +620,7 @@ const struct cli_command cli_machine_commands[] = {
       .details = "DURATION is at most 7d. The default is 10m." },
     { "machine stop", "NAME", "Stop a machine that runs on this host", "machine stop m2",
       machine_stop, TRAITS,
-      CLI_FLAGS({ "--kill", CLI_SWITCH, NULL, "Kill its processes at once.", .old_name = "-9" }) },
+      CLI_FLAGS({ "--kill", CLI_SWITCH, NULL, "Kill its processes at once.", .alias = "-9" }) },
     { "machine start", "NAME", "Start a stopped machine on this host", "machine start m2", start,
       TRAITS },
     { "machine forget", "NAME", "Remove a drained or lost machine for good", "machine forget m2",

@@ -719,7 +719,7 @@ static CH_WAITS int cluster_init(struct cli *cli, const struct cli_args *args)
     { "--jobs", CLI_PATH, "DIR", "Use the job files of this directory." }, \
     { "--timeout", CLI_DURATION, "DURATION", \
       "How long to wait for the cluster to start. The default is 90s.", \
-      1, CLI_DURATION_MAX, .old_name = "--wait" }
+      1, CLI_DURATION_MAX }
 // clang-format on
 
 const struct cli_command cli_up_commands[] = {
@@ -752,7 +752,7 @@ const struct cli_command cli_up_commands[] = {
 };
 
 const struct cli_command cli_cluster_commands[] = {
-    { "cluster", NULL, "Create a cluster that other hosts can join", .old_name = "cell" },
+    { "cluster", NULL, "Create a cluster that other hosts can join" },
     { "cluster init", NULL, "Create a cluster with TLS, with this host as its first machine",
       "cluster init --advertise 10.0.0.1", cluster_init, CLI_THIS_HOST,
       CLI_FLAGS({ "--advertise", CLI_TEXT, "ADDRESS",

@@ -19,7 +19,7 @@ const struct cli_flag cli_global_flags[] = {
     { "--context", CLI_TEXT, "NAME", "Manage the cluster of this context." },
     { "--zone", CLI_TEXT, "NAME",
       "The zone, if the directory holds several. The default is the first one that runs." },
-    { "--help", CLI_SWITCH, NULL, "Show the help of the command.", .old_name = "-h" },
+    { "--help", CLI_SWITCH, NULL, "Show the help of the command.", .alias = "-h" },
     { 0 },
 };
 
@@ -245,12 +245,6 @@ struct parser {
     const char *unknown; /* the first word, if it names no subcommand */
 };
 
-static bool is_called(const struct cli_command *command, const char *last_word, const char *word)
-{
-    return strcmp(last_word, word) == 0 ||
-           (command->old_name && strcmp(command->old_name, word) == 0);
-}
-
 static void word_take(struct parser *p, char *word)
 {
     struct cli_args *args = p->args;
@@ -265,7 +259,7 @@ static void word_take(struct parser *p, char *word)
                                 : cli_is_verb(command) ? NULL
                                                        : command->name;
 
-        if (last_word && is_called(command, last_word, word)) {
+        if (last_word && strcmp(last_word, word) == 0) {
             args->command = command;
             p->noun = p->noun ? p->noun : command;
             return;
@@ -297,7 +291,9 @@ static int flag_take(struct parser *p, char *text, const char *next)
 
     if (flag && strcmp(flag->name, "--help") == 0)
         p->helps = true;
-    else if (!flag && (command ? command->traits & CLI_DASH_WORDS : !strcmp(text, "--version")))
+    else if (!command && strcmp(text, "--version") == 0)
+        word_take(p, text + strlen("--"));
+    else if (!flag && command && command->traits & CLI_DASH_WORDS)
         word_take(p, text);
     else
         p->typed[p->typed_count++] =
@@ -382,7 +378,6 @@ static bool command_unknown(const struct parser *p)
         if (!last_word || command->traits & CLI_HIDDEN || (!p->noun && cli_is_verb(command)))
             continue;
         suggestion_offer(&s, last_word, command->name);
-        suggestion_offer(&s, command->old_name, command->name);
     }
     for (size_t i = 0; !p->noun && p->all[i] && !s.best; i++) /* a verb without its noun */
         if (cli_is_verb(p->all[i]) && strcmp(strchr(p->all[i]->name, ' ') + 1, s.typed) == 0)
@@ -404,7 +399,7 @@ static bool flag_unknown(const struct parser *p, const char *name)
     for (size_t i = 0; (flag = cli_flag_at(p->args->command, i)); i++)
         if (flag->about) {
             suggestion_offer(&s, flag->name, flag->name);
-            suggestion_offer(&s, flag->old_name, flag->name);
+            suggestion_offer(&s, flag->alias, flag->name);
         }
     for (flag = cli_global_flags; flag->name; flag++)
         suggestion_offer(&s, flag->name, flag->name);

@@ -34,8 +34,8 @@ struct cli_flag {
     const char *value; /* what help calls the value; NULL for a switch */
     const char *about; /* whole sentences; NULL hides the flag */
     int64_t min, max;
-    bool required;        /* and it may not be empty */
-    const char *old_name; /* that of an earlier release, which keeps working */
+    bool required;     /* and it may not be empty */
+    const char *alias; /* a short form such as -h, or the spelling of Google's emulators */
 };
 #define CLI_FLAGS(...) ((const struct cli_flag[]){ __VA_ARGS__, { 0 } })
 // clang-format off
@@ -85,7 +85,6 @@ struct cli_command {
     unsigned traits;
     const struct cli_flag *flags, *more_flags; /* `more_flags` is for a list that several share */
     const char *details;                       /* more sentences; a newline begins a paragraph */
-    const char *old_name; /* the last word of `name` in an earlier release, which keeps working */
     int (*run_plain)(const struct cli_args *args); /* in place of `run`, if it needs no env */
 };
 
@@ -162,7 +161,7 @@ bool cli_is_verb(const struct cli_command *command);
 bool cli_is_runnable(const struct cli_command *command);
 /* The subcommand's own flags by their index. NULL: there are no more. */
 const struct cli_flag *cli_flag_at(const struct cli_command *command, size_t index);
-/* By its name or its old name. */
+/* By its name or its alias. */
 bool cli_flag_is_named(const struct cli_flag *flag, const char *name);
 
 /* ---- help.c ---- */

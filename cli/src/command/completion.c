@@ -106,9 +106,9 @@ static void word_pass(struct completion *c, const char *word)
         return;
     }
     for (const struct cli_command **next = c->all; *next; next++) {
-        const char *step = step_to(c, *next), *old = (*next)->old_name;
+        const char *step = step_to(c, *next);
 
-        if (step && (strcmp(step, word) == 0 || (old && strcmp(old, word) == 0))) {
+        if (step && strcmp(step, word) == 0) {
             c->command = *next;
             return;
         }

@@ -89,10 +89,9 @@ static void put(const struct page *page, const char *const markup[2], const char
     fputs(markup[1], page->out);
 }
 
-static const char *with_old_name(struct page *page, const char *text, const char *old_name)
+static const char *with_alias(struct page *page, const char *text, const char *alias)
 {
-    return old_name ? base_arena_printf(&page->arena, "%s The name %s works too.", text, old_name)
-                    : text;
+    return alias ? base_arena_printf(&page->arena, "%s The name %s works too.", text, alias) : text;
 }
 
 static bool has_same(const struct cli_flag *flags, const struct cli_flag *flag)
@@ -124,7 +123,7 @@ static void flags_put(struct page *page, const struct cli_flag *flags)
         if (!flag->about || is_common(page, flag))
             continue;
         put(page, page->format->flag, cli_flag_synopsis(flag, &page->arena), true);
-        put(page, page->format->flag_text, with_old_name(page, flag->about, flag->old_name), false);
+        put(page, page->format->flag_text, with_alias(page, flag->about, flag->alias), false);
     }
 }
 
@@ -169,7 +168,7 @@ static void command_put(struct page *page, const struct cli_command *command)
                           command->details ? command->details : "");
 
     put(page, page->format->command, heading(page, command), true);
-    put(page, page->format->paragraph, with_old_name(page, text, command->old_name), false);
+    put(page, page->format->paragraph, text, false);
     flags_put(page, command->flags);
     flags_put(page, command->more_flags);
     if (command->example && strcmp(command->example, command->name) != 0)
@@ -196,7 +195,7 @@ static void page_put(const struct cli_section *table, const struct format *forma
         for (const struct cli_command *const *list = table->lists; *list; list++)
             for (const struct cli_command *command = *list; command->name; command++) {
                 hidden = cli_is_verb(command) ? hidden : command->traits & CLI_HIDDEN;
-                if (!hidden && (cli_is_runnable(command) || command->details || command->old_name))
+                if (!hidden && (cli_is_runnable(command) || command->details))
                     command_put(&page, command);
             }
     }

@@ -56,5 +56,5 @@ const struct cli_flag *cli_flag_at(const struct cli_command *command, size_t ind
 
 bool cli_flag_is_named(const struct cli_flag *flag, const char *name)
 {
-    return strcmp(flag->name, name) == 0 || (flag->old_name && strcmp(flag->old_name, name) == 0);
+    return strcmp(flag->name, name) == 0 || (flag->alias && strcmp(flag->alias, name) == 0);
 }

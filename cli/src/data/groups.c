@@ -120,8 +120,7 @@ static CH_WAITS int groups_run(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_entity_group_commands[] = {
     { "entity-groups", NULL, "Show which shards have the entity groups of a database",
-      "entity-groups", groups_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags,
-      .old_name = "groups" },
+      "entity-groups", groups_run, CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags },
     { "entity-groups move", "FROM TO SHARD", "Move a range of entity groups to another shard",
       "entity-groups move City/5 - shard-1", groups_run,
       CLI_DB_TRAITS | CLI_DASH_WORDS | CLI_ANNOUNCED, .more_flags = cli_db_flags,

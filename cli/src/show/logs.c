@@ -110,7 +110,7 @@ static CH_WAITS int logs_show(struct cli *cli, const struct cli_args *args)
 const struct cli_command cli_log_commands[] = {
     { "logs", "PROCESS", "Show the log of a task, a clustermaster or an agent",
       "logs tabletserver/0 --follow", logs_show, CLI_CLUSTER,
-      CLI_FLAGS({ "--follow", CLI_SWITCH, NULL, "Keep printing new lines.", .old_name = "-f" }),
+      CLI_FLAGS({ "--follow", CLI_SWITCH, NULL, "Keep printing new lines.", .alias = "-f" }),
       .details = "PROCESS is JOB/INDEX, master, master:MACHINE or agent:MACHINE." },
     { 0 },
 };

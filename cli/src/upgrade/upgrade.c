@@ -312,7 +312,7 @@ static CH_WAITS int upgrade_finish(struct cli *cli, const struct cli_args *args)
 static const struct cli_flag roll_flags[] = {
     { "--timeout", CLI_DURATION, "DURATION",
       "How long the cluster may take to become healthy after each step. The default is 60s.", 1,
-      CLI_DAY_S, .old_name = "--patience" },
+      CLI_DAY_S },
     { "--force", CLI_SWITCH, NULL,
       "Continue after the timeout, although the cluster is unhealthy." },
     { 0 },
@@ -331,7 +331,7 @@ const struct cli_command cli_upgrade_commands[] = {
     { "upgrade status", NULL, "Show the version and feature level of each process",
       "upgrade status", upgrade_status, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "upgrade rollback", NULL, "Return to the version before an unfinished upgrade",
-      "upgrade rollback", upgrade_rollback, CLI_CLUSTER, roll_flags, .old_name = "back" },
+      "upgrade rollback", upgrade_rollback, CLI_CLUSTER, roll_flags },
     { "upgrade finish", NULL, "Keep the new version and raise the feature level", "upgrade finish",
       upgrade_finish, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_YES),
       .details = "It deletes the old binaries, so no rollback is possible afterwards." },

@@ -756,9 +756,9 @@ const struct cli_command cli_zone_commands[] = {
       CLI_ALL_ZONES },
     { "zone partition", "NAME [in|out]", "Cut a zone of a local cluster off from the others",
       "zone partition zone-b", zone_partition, CLI_ALL_ZONES,
-      .details = "With in or out, only the traffic in that direction stops.", .old_name = "cut" },
+      .details = "With in or out, only the traffic in that direction stops." },
     { "zone heal", "NAME", "End the partition of a zone", "zone heal zone-b", zone_heal,
-      CLI_ALL_ZONES, .old_name = "mend" },
+      CLI_ALL_ZONES },
     { "zone remove", "NAME", "Remove a zone for good", "zone remove zone-c", zone_remove,
       CLI_ALL_ZONES, CLI_FLAGS(CLI_FLAG_YES),
       .details = "Its Bigtable tables are lost, because no other zone has them. On several hosts, "

@@ -34,7 +34,7 @@ async function edit(page, text) {
 }
 
 async function main() {
-  const printed = await strata('cell', 'init', '--advertise', `127.78.${randomInt(250)}.${randomInt(1, 250)}`, '--name', 'prod', '--datastore-port', '0', '--bigtable-port', '0');
+  const printed = await strata('cluster', 'init', '--advertise', `127.78.${randomInt(250)}.${randomInt(1, 250)}`, '--name', 'prod', '--datastore-port', '0', '--bigtable-port', '0');
   await strata('put', 'Task/1', '{"text": "buy milk"}');
   await strata(...(await strata('admin', 'token', 'anna')).match(/context join \S+ \S+/)[0].split(' '));
   const url = await serve('--context', 'prod'), page = await open(url.href);

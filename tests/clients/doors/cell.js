@@ -22,7 +22,7 @@ function tokenOf(key, { header, claims, sign = text => crypto.sign('sha256', Buf
 }
 
 function keyMake(project, role, name, ...flags) {
-  strata('key', 'create', '--project', project, '--role', role, name, ...flags);
+  strata('credentials', 'create', '--project', project, '--role', role, name, ...flags);
   const key = JSON.parse(fs.readFileSync(`${name}.json`));
   return { ...key, file: `${name}.json`, token: tokenOf(key) };
 }

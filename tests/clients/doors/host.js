@@ -65,13 +65,13 @@ module.exports = async () => {
   await pages();
   const certificates = { old: certificateMake('old', '3'), fresh: certificateMake('fresh', '90') };
   await check('a certificate that could not serve is not taken', () => {
-    assert.throws(() => c.strata('door', 'set', NAME, 'old.pem', 'fresh.key'), /key is not that/);
-    assert.throws(() => c.strata('door', 'set', 'other.example.com', 'old.pem', 'old.key'), /other names/);
-    assert.throws(() => c.strata('door', 'set', NAME, 'old.key', 'old.key'), /not in PEM/);
+    assert.throws(() => c.strata('tls', 'set', NAME, 'old.pem', 'fresh.key'), /key is not that/);
+    assert.throws(() => c.strata('tls', 'set', 'other.example.com', 'old.pem', 'old.key'), /other names/);
+    assert.throws(() => c.strata('tls', 'set', NAME, 'old.key', 'old.key'), /not in PEM/);
   });
   await check("all doors get the company's certificate, and then a new one", async () => {
     for (const [file, trust] of Object.entries(certificates)) {
-      c.strata('door', 'set', NAME, `${file}.pem`, `${file}.key`);
+      c.strata('tls', 'set', NAME, `${file}.pem`, `${file}.key`);
       for (const port of Object.values(c.ports)) await c.until(() => shakesHands({ ...trust, port }));
       assert.strictEqual((await c.restLookup(c.shop, 'shop', trust)).code, 200);
       assert.strictEqual((await c.restLookup(c.shop, 'shop')).code, 200, "by address, with the cell's authority");
@@ -84,7 +84,7 @@ module.exports = async () => {
     assert.strictEqual(c.run('find', [c.dir, '-ignore_readdir_race', '-perm', '/077', '!', '-type', 'l']), '');
   });
   await check("the company's certificate can be taken away", async () => {
-    c.strata('door', 'unset', '--yes');
+    c.strata('tls', 'unset', '--yes');
     await c.until(async () => !await shakesHands(certificates.fresh));
   });
   await check('every TCP listener of the host speaks TLS', async () => {

@@ -97,7 +97,7 @@ module.exports = async () => {
       [[tables.parent, `materialized_view_id=v name=${name}`], [name, 'paths=deletion_protection'], [name, '']]);
   });
   await check('a deleted key is refused, with a token that was good before', async () => {
-    c.strata('key', 'delete', reader.private_key_id);
+    c.strata('credentials', 'delete', reader.private_key_id);
     await c.until(() => atBothDoors(reader, 'rejected'));
     await refusedEverywhere(reader.token, c.UNAUTHENTICATED, /deleted/);
   });

@@ -5,7 +5,7 @@ const fs = require('fs');
 const { assert, check, script, strata } = require('../check');
 const { eventually, monitoring, start } = require('./prometheus');
 
-const figures = async line => JSON.parse(await strata('figures', ...line.split(' '), '--json'));
+const figures = async line => JSON.parse(await strata('metrics', ...line.split(' '), '--json'));
 const edge = async (from, to) => JSON.parse(await strata('map', '--last', '1h', '--json')).edges.find(one => one.from === from && one.to === to);
 const near = (value, wanted, factor) => assert(value <= wanted * factor && value >= wanted / factor, `${value} is not near ${wanted}`);
 const datastore = new Datastore({ projectId: 'figures' }), key = datastore.key(['Thing', 'a']);

@@ -13,7 +13,7 @@ backups() { "$strata" backup list "$vault" | awk -v main="$main" '$2 == main { p
 # The usual retention is an hour; here, seconds.
 cp -r "$(dirname "$strata")/jobs" "$dir/jobs"
 echo 'args: [--retention=3s, --sweep-every=1s, --sweep-behind=2s]' >>"$dir/jobs/txserver.yaml"
-"$strata" cell init --advertise "127.77.$((RANDOM % 250)).$((1 + RANDOM % 250))" --name prod --datastore-port 0 --bigtable-port 0 >/dev/null || { echo "no cell"; exit 1; }
+"$strata" cluster init --advertise "127.77.$((RANDOM % 250)).$((1 + RANDOM % 250))" --name prod --datastore-port 0 --bigtable-port 0 >/dev/null || { echo "no cell"; exit 1; }
 
 refuses 'look for backups' backup list "$dir/typo"
 [ ! -e "$dir/typo" ] || fail "backup list has made a folder"

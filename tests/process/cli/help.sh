@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The command explains itself without a cluster: help, the man page and the reference page come from
-# its table. The names of 1.1.0 end with the exit codes that they had.   help.sh STRATA
+# its table.   help.sh STRATA
 set -uo pipefail
 here=$(dirname "$(readlink -f "$0")")
 strata=$(readlink -f "$1") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-help-XXXXXX")
@@ -19,19 +19,19 @@ exits() {
   [ $value = 0 ] || ! grep -qE 'usage:|no command' <<<"$text" || fail "strata $*: $text"
 }
 exits 0 --version
-exits 0 help door
-exits 0 upgrade back -h
+exits 0 help tls
+exits 0 upgrade rollback -h
 exits 0 context list --as ignored
 exits 0 authority new ca main
 exits 1 authority new ca main
 exits 1 context use nowhere
 exits 1 zones connect nowhere else
 exits 1 backup verify nowhere --yes
-exits 2 figures some_metric --last 5m
-exits 2 key list
-exits 2 groups move - - 1
-exits 2 zone mend zone-a -9
-exits 2 upgrade back --patience 5 --watch 0
+exits 2 metrics some_metric --last 5m
+exits 2 credentials list
+exits 2 entity-groups move - - 1
+exits 2 zone heal zone-a -9
+exits 2 upgrade rollback --timeout 5 --watch 0
 
 shows 'usage: strata machine drain NAME' machine drain --help
 "$strata" machine drain --help | grep -q 'machine forget' && fail "the help of a verb has other verbs"

@@ -193,7 +193,7 @@ story_damage() {
     step "damage in $log"
     [ "$log" != shard ] || fault=$(date +%s%3N)
     load_start
-    [ "$log" != shard ] || log=agent/tasks/txserver/0/shard-$("$strata" groups --project shop | grep -oP -m1 'shard.\K\d+')
+    [ "$log" != shard ] || log=agent/tasks/txserver/0/shard-$("$strata" entity-groups --project shop | grep -oP -m1 'shard.\K\d+')
     must "$strata" down --kill
     load_stop
     # shellcheck disable=SC2086 # it may have two words

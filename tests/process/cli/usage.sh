@@ -35,21 +35,21 @@ refuses --machines up --machines 0
 refuses --machines up --machines 3x
 refuses --masters up --masters 2
 refuses --masters up --masters many
-refuses --wait up --wait soon
+refuses --timeout up --timeout soon
 refuses usage up word
 refuses 'usage: strata upgrade PACKAGE' upgrade
 refuses --zones up --zones none
 refuses --zones up --zone-delay 5ms
 refuses 'no zone b' ps --zone b
-for command in zones 'zone stop a' 'zone cut a in'; do
+for command in zones 'zone stop a' 'zone partition a in'; do
   # shellcheck disable=SC2086
   refuses 'no zones' $command
 done
-for command in down status ps names locks env masters 'masters add m1' shards 'kill master:m1' 'why echo/0' 'logs master' 'job list' 'machine list' 'kill echo/0' 'key list' 'key create --project p'; do
+for command in down status ps names locks env masters 'masters add m1' shards 'kill master:m1' 'why echo/0' 'logs master' 'job list' 'machine list' 'kill echo/0' 'credentials list' 'credentials create --project p'; do
   # shellcheck disable=SC2086
   refuses 'is no cluster' $command
 done
-for command in 'why' 'why echo/x' 'logs' 'kill' 'kill echo/0 -NOSUCH' 'job' 'machine' 'sample' 'index' 'index drop x' 'masters add' 'masters grow m1' 'masters add m1 m2' 'shards move 1' 'zone' 'zone cut a b' 'key' 'key create' 'key create --project p --role boss' 'key create --project p --expires 5' 'key delete' 'new-service' \
+for command in 'why' 'why echo/x' 'logs' 'kill' 'kill echo/0 -NOSUCH' 'job' 'machine' 'sample' 'index' 'index drop x' 'masters add' 'masters grow m1' 'masters add m1 m2' 'shards move 1' 'zone' 'zone partition a b' 'credentials' 'credentials create' 'credentials create --project p --role boss' 'credentials create --project p --expires 5' 'credentials delete' 'new-service' \
   'new-service 9' 'status --loud' 'down now'; do
   # shellcheck disable=SC2086
   refuses . $command

@@ -14,9 +14,9 @@ refuses 'a shard of several zones cannot be recovered' recover shard 0 --zone zo
 # An upgrade looks at the members in all zones, wherever the leaders are, before it looks at its package.
 upgrade_says() { grep -E "$1" <<<"$("$strata" upgrade /dev/null "${@:2}" 2>&1)" || fail "upgrade ${*:2} does not say: $1"; }
 upgrade_says 'has no binaries' --zone zone-b
-"$strata" zone cut zone-b && "$strata" put City/Bern '{}' || fail "no write without zone-b"
-upgrade_says '/zone-b/txserver/0 has not caught up' --patience 1
-"$strata" zone mend zone-b
+"$strata" zone partition zone-b && "$strata" put City/Bern '{}' || fail "no write without zone-b"
+upgrade_says '/zone-b/txserver/0 has not caught up' --timeout 1
+"$strata" zone heal zone-b
 
 # A zone's console finds the databases, wherever their shards are led.
 for zone in zone-a zone-c; do
@@ -29,9 +29,9 @@ for zone in zone-a zone-b zone-c; do shows created table create t --families f -
 shows '' put City/Bern '{}' --project shop
 shows 'is set' quota set shop --reads-per-second 1000
 shows 'zone-b' project delete shop --dry-run
-shows 'zone zone-a: cut' zone cut zone-a
+shows 'zone zone-a: cut' zone partition zone-a
 shows 'project shop is partly deleted WHAT STAYS UNTIL its databases, and its keys, tables and quotas in zone-a' project delete shop --yes --skip-zones zone-a
-shows 'zone zone-a: up' zone mend zone-a
+shows 'zone zone-a: up' zone heal zone-a
 shows 'projects/shop/instances/main/tables/t' table list --zone zone-a
 "$strata" table list --zone zone-c | grep shop && fail "zone-c still has a table of the project"
 soon '^."key": "City/Bern"' get City/Bern --project shop
@@ -41,8 +41,8 @@ refuses 'there is no' get City/Bern --project shop --zone zone-b
 "$strata" zone remove zone-b </dev/null 2>/dev/null && fail "zone-b is removed without a question"
 "$strata" zone remove zone-b --yes || fail "zone-b cannot be removed"
 "$ask" "$STRATA_DIR/zones" zone-a $name 10000 || fail "zone-a does not reach zone-c without zone-b"
-shows 'zone zone-c: cut' zone cut zone-c
+shows 'zone zone-c: cut' zone partition zone-c
 "$ask" "$STRATA_DIR/zones" zone-a $name 1000 2>/dev/null && fail "zone-a reaches zone-c, which is cut off"
-shows 'zone zone-c: up' zone mend zone-c
+shows 'zone zone-c: up' zone heal zone-c
 shows '2 zones are down' down
 exit $failed

@@ -46,8 +46,8 @@ elif [[ $said != *'zone-c does not answer'* ]]; then
 fi
 shows 'warning: no other zone' machine maintenance m1 --zone zone-b
 shows 'gets tasks again' machine uncordon m1 --zone zone-b
-shows 'warning: no other zone' zone cut zone-b
-"$strata" zone mend zone-b
+shows 'warning: no other zone' zone partition zone-b
+"$strata" zone heal zone-b
 "$strata" zone start zone-c
 soon BE get City/Bern
 

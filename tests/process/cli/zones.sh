@@ -25,16 +25,16 @@ answers zone-a /zone-a/echo/0 "its own"
 answers zone-a /zone-b/echo/0 "both are up"
 answers zone-b /zone-a/echo/0 "both are up"
 
-shows 'zone zone-b: cut' zone cut zone-b
+shows 'zone zone-b: cut' zone partition zone-b
 silent zone-a /zone-b/echo/0 "zone-b is cut off"
 silent zone-b /zone-a/echo/0 "zone-b is cut off"
 answers zone-b /zone-b/echo/0 "inside it"
-shows 'zone zone-b: up' zone mend zone-b
+shows 'zone zone-b: up' zone heal zone-b
 answers zone-a /zone-b/echo/0 "it was mended"
 
 relay=$(pgrep -f -- "zone-relay $STRATA_DIR/relay") && kill -KILL "$relay" || fail "there is no relay"
 soon 'the relay between them does not run' zones
-shows 'zone zone-b: up' zone mend zone-b
+shows 'zone zone-b: up' zone heal zone-b
 answers zone-a /zone-b/echo/0 "the command has started the relay again"
 
 shows 'zone zone-a is down' zone stop zone-a -9

@@ -18,11 +18,11 @@ cgroups() { while read -r prefix; do compgen -G "$prefix$1*"; done <"$machine/ag
 
 mkdir "$dir/a" "$dir/b"
 for bad in "--disks $dir/none" "--disks $dir/a,$dir/a" '--disks a' '--ports 9-1' '--cpu many' '--memory 4'; do
-  text=$("$strata" cell init --advertise "$address" $bad 2>&1) && fail "$bad is taken"
+  text=$("$strata" cluster init --advertise "$address" $bad 2>&1) && fail "$bad is taken"
   grep -q -e "^strata: ${bad% *}" <<<"$text" || fail "$bad: $text"
 done
 # A host of 4 GiB has about this much for tasks.
-"$strata" cell init --advertise "$address" --cpu 2 --memory 3500MiB --disks "$dir/a,$dir/b" --ports 7400-7419 \
+"$strata" cluster init --advertise "$address" --cpu 2 --memory 3500MiB --disks "$dir/a,$dir/b" --ports 7400-7419 \
   --datastore-port 0 --bigtable-port 0 || { echo "no cell"; exit 1; }
 soon "^m1 .*/2000m .*/3500M .*/$((3 * $(stat -f -c '%b * %S' "$dir") >> 20))M" status
 "$strata" status | awk '$3 == "running" { print $6 }' | grep -v ':74[01][0-9]$' && fail "ports outside the range"

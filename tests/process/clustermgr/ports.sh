@@ -9,7 +9,7 @@ export STRATA_DIR=$dir/cluster
 address=127.79.$((RANDOM % 250)).$((1 + RANDOM % 250))
 
 for port in 7339 7341; do
-  refuses "port $port for datastore is taken" cluster init --advertise "$address" --datastore-port $port --bigtable-port 0 --wait 5
+  refuses "port $port for datastore is taken" cluster init --advertise "$address" --datastore-port $port --bigtable-port 0 --timeout 5
   "$strata" down --kill >/dev/null 2>&1
   rm -rf "$STRATA_DIR"
 done

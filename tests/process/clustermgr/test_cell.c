@@ -86,7 +86,7 @@ static void cell_up(void)
         snprintf(ports, sizeof(ports), "--datastore-port %d --bigtable-port %d", port_any(),
                  port_any());
     began = true;
-    cr_assert_eq(STRATA("up --jobs " JOBS_DIR " --wait 60 %s", ports), 0, "%s", output);
+    cr_assert_eq(STRATA("up --jobs " JOBS_DIR " --timeout 60 %s", ports), 0, "%s", output);
 }
 
 static void setup(void)
@@ -401,7 +401,7 @@ CELL_TEST(taken_ports)
     cr_assert_eq(STRATA("up --jobs " JOBS_DIR " --bigtable-port %d", ntohs(address.sin_port)), 1);
     cr_assert(strstr(output, "is taken by another process"), "%s", output);
     cr_assert_eq(
-        STRATA("up --wait 5 --jobs " JOBS_DIR " --datastore-port 9981 --bigtable-port 9981"), 1);
+        STRATA("up --timeout 5 --jobs " JOBS_DIR " --datastore-port 9981 --bigtable-port 9981"), 1);
     cr_assert(strstr(output, "port 9981 for bigtable is taken"), "%s", output);
     /* Another test's cell may have the port, and would give it up too early. So we wait for it. */
     address.sin_port = htons(8086);
@@ -434,7 +434,7 @@ CELL_TEST(the_port_of_a_founded_group_stays)
     address.sin_port = htons((uint16_t)atoi(output));
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
     cr_assert(bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, 1) == 0);
-    cr_assert_eq(STRATA("up --wait 10 --jobs " JOBS_DIR), 1);
+    cr_assert_eq(STRATA("up --timeout 10 --jobs " JOBS_DIR), 1);
     cr_assert(strstr(output, "for the clustermaster is taken"), "%s", output);
     close(fd);
     cell_up();

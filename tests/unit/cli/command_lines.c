@@ -1,5 +1,5 @@
 /* Prints command lines that together use all of this build's subcommands and flags. A release keeps
- * them as lines-VERSION.txt, and test_cli_commands.c gives those to every later parser. */
+ * them as lines-VERSION.txt, and test_cli_commands.c gives those to the next release. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -40,8 +40,8 @@ static void flag_print(const char *line, const struct cli_flag *flag)
 {
     for (size_t i = 0; value_of(flag, i); i++)
         printf("%s %s%s\n", line, flag->name, value_of(flag, i));
-    if (flag->old_name)
-        printf("%s %s%s\n", line, flag->old_name, value_of(flag, 0));
+    if (flag->alias)
+        printf("%s %s%s\n", line, flag->alias, value_of(flag, 0));
 }
 
 static void command_print(const struct cli_command *command)
@@ -51,19 +51,15 @@ static void command_print(const struct cli_command *command)
     puts(least);
     if (strcmp(line_of(command, name, true, NULL), least) != 0)
         puts(line_of(command, name, true, NULL));
-    if (command->old_name) {
-        int noun = cli_is_verb(command) ? (int)strcspn(name, " ") + 1 : 0;
-        puts(line_of(command, base_arena_printf(&arena, "%.*s%s", noun, name, command->old_name),
-                     false, NULL));
-    }
     for (size_t i = 0; (flag = cli_flag_at(command, i)); i++)
         flag_print(line_of(command, name, false, flag), flag);
 }
 
 int main(void)
 {
-    puts("# Written by command_lines.c at a release. These lines must keep working.\n"
-         "# Before the colon stands the subcommand that runs a line today. Never change the rest.");
+    puts("# Written by command_lines.c at a release. Delete a line only if the changelog says "
+         "what replaces it.\n"
+         "# Before the colon stands the subcommand that runs the line.");
     for (const struct cli_flag *flag = cli_global_flags; flag->name; flag++)
         flag_print(strcmp(flag->name, "--help") == 0 ? "help status: status" : "status: status",
                    flag);

@@ -8,15 +8,15 @@ static int nothing(const struct cli_args *args)
 }
 
 static const struct cli_command commands[] = {
-    { "volume", NULL, "About", .old_name = "disk" },
+    { "volume", NULL, "About" },
     { "volume create", "NAME [on|off]", "About", .run_plain = nothing,
-      .flags = CLI_FLAGS(
-          { "--copies", CLI_NUMBER, "N", "", 1, 5 },
-          { "--timeout", CLI_DURATION, "DURATION", "", 1, 3600, .old_name = "--patience" },
-          { "--size", CLI_SIZE, "SIZE", "", 1024, INT64_MAX },
-          { "--kind", CLI_CHOICE, "fast|cheap", "" }, { "--from", CLI_PATH, "FILE", "" },
-          { "--secret", CLI_SWITCH }, CLI_FLAG_YES) },
-    { "volume delete", "NAME...", "About", .run_plain = nothing, .old_name = "drop" },
+      .flags =
+          CLI_FLAGS({ "--copies", CLI_NUMBER, "N", "", 1, 5 },
+                    { "--timeout", CLI_DURATION, "DURATION", "", 1, 3600, .alias = "--max_wait" },
+                    { "--size", CLI_SIZE, "SIZE", "", 1024, INT64_MAX },
+                    { "--kind", CLI_CHOICE, "fast|cheap", "" }, { "--from", CLI_PATH, "FILE", "" },
+                    { "--secret", CLI_SWITCH }, CLI_FLAG_YES) },
+    { "volume delete", "NAME...", "About", .run_plain = nothing },
     { "node", NULL, "About", .traits = CLI_SHARED_FLAGS, .run_plain = nothing },
     { "node add", NULL, "About", .run_plain = nothing,
       .flags = CLI_FLAGS({ "--name", CLI_TEXT, "NAME", "", .required = true }) },
@@ -126,7 +126,7 @@ Test(args, flags_stand_anywhere)
 Test(args, misused_flags)
 {
     refused("volume create v --yes --yes", "--yes is given twice");
-    refused("volume create v --timeout 1 --patience 1", "--patience is given twice");
+    refused("volume create v --timeout 1 --max_wait 1", "--max_wait is given twice");
     refused("volume create v --yes=no", "--yes takes no value");
     refused("volume create v --copies", "--copies needs a value");
     refused("node add", "--name is required");
@@ -159,13 +159,10 @@ Test(args, words_that_begin_with_a_dash)
     refused("load -file", "unknown flag -file");
 }
 
-Test(args, old_names)
+Test(args, a_flag_may_have_an_alias)
 {
-    accepted("disk drop v", "volume delete");
-    accepted("volume drop v", "volume delete");
     cr_assert_eq(
-        cli_number(accepted("disk create v --patience 7", "volume create"), "--timeout", 0), 7);
-    refused("drop v", "there is no command \"drop\"");
+        cli_number(accepted("volume create v --max_wait 7", "volume create"), "--timeout", 0), 7);
 }
 
 Test(args, help_needs_no_valid_arguments)
@@ -180,13 +177,12 @@ Test(args, suggestions)
 {
     refused("volmue create v", "Did you mean \"strata volume\"?");
     refused("vol", "Did you mean \"strata volume\"?");
-    refused("disc", "Did you mean \"strata volume\"?");
     refused("volume craete v", "Did you mean \"strata volume create\"?");
     refused("node ad", "Did you mean \"strata node add\"?");
     refused("create v", "Did you mean \"strata volume create\"?");
     refused("volume create v --copeis 2", "did you mean --copies?");
     refused("volume create v -yes", "did you mean --yes?");
-    refused("volume create v --patiense 2", "did you mean --timeout?");
+    refused("volume create v --max_wiat 2", "did you mean --timeout?");
     refused("load f --dri d", "did you mean --dir?");
     cr_assert(!strstr(refused("xyz", "no command"), "you mean"));
     cr_assert(!strstr(refused("internl", "no command"), "you mean"));
@@ -211,9 +207,9 @@ Test(completion, commands_and_words)
     completes("''", "volume\nnode\nload\nsignal\nhelp\n");
     completes("--dir node vo", "volume\n");
     completes("help volume d", "delete\n");
-    completes("disk ''", "create\ndelete\n");
+    completes("volume ''", "create\ndelete\n");
     completes("volume create ''", "");
-    completes("volume create v --patience 5 o", "on\noff\n");
+    completes("volume create v --max_wait 5 o", "on\noff\n");
     completes("load ''", ":files\n");
     completes("load f ''", "");
     completes("nonsense ''", "");

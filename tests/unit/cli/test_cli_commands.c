@@ -1,4 +1,5 @@
-/* The real table of subcommands keeps the rules of command.h, and takes released command lines. */
+/* The real table of subcommands keeps the rules of command.h, and takes the command lines of the
+ * previous release. */
 #include <glob.h>
 
 #include "commands.h"
@@ -66,6 +67,13 @@ Test(commands, released_lines_keep_working)
     cr_assert_eq(findings, 0);
 }
 
+Test(commands, version_is_also_a_flag)
+{
+    cr_assert_str_eq(outcome("--version"), "version");
+    cr_assert_str_eq(outcome("--dir d --version --json"), "version");
+    cr_assert(strstr(outcome("status --version"), "unknown flag --version"));
+}
+
 Test(commands, each_example_runs_its_own_subcommand)
 {
     for (const struct cli_command **at = all(); *at; at++) {
@@ -114,26 +122,21 @@ Test(commands, each_name_leads_to_its_own_entry)
 {
     for (const struct cli_command **at = all(); *at; at++) {
         const struct cli_command *command = *at;
-        const char *space = strchr(command->name, ' '), *name = command->name;
-        const char *old = base_arena_printf(&arena, "help %.*s %s", space ? (int)(space - name) : 0,
-                                            name, command->old_name ? command->old_name : "");
+        const char *name = command->name;
 
         expect(parse(cli_commands, base_arena_printf(&arena, "help %s", name)).args.command ==
                    command,
                name, "stands twice, or has no noun");
-        expect(!command->old_name || parse(cli_commands, old).args.command == command, old,
-               "stands twice");
     }
     cr_assert_eq(findings, 0);
 }
 
 static bool share_a_name(const struct cli_flag *a, const struct cli_flag *b)
 {
-    const char *a_old = a->old_name ? a->old_name : a->name,
-               *b_old = b->old_name ? b->old_name : b->name;
+    const char *a_alias = a->alias ? a->alias : a->name, *b_alias = b->alias ? b->alias : b->name;
 
-    return !strcmp(a->name, b->name) || !strcmp(a->name, b_old) || !strcmp(a_old, b->name) ||
-           !strcmp(a_old, b_old);
+    return !strcmp(a->name, b->name) || !strcmp(a->name, b_alias) || !strcmp(a_alias, b->name) ||
+           !strcmp(a_alias, b_alias);
 }
 
 /* A flag may stand before the verb, so all verbs of a noun must agree whether it takes a value. */
