@@ -88,7 +88,7 @@ async function main() {
     for (const command of ['admin token eve', 'admin token eve --read-only', 'admin delete admin --yes', 'machine token', 'machine cordon m1', 'job kill mine --yes',
       'job scale mine 2', 'setting set log-level debug', 'page txserver/0 configz log-level=debug', 'quota set shop --reads-per-second 1', 'monitor create m',
       'credentials create --project shop web', 'tls unset --yes', 'backup schedule off', 'backup schedule --keep 1s', 'put Task/1 {} --project shop',
-      'delete Task/1 --project shop', 'database create more --project shop', 'kill txserver/0', 'machine drain m1 --yes', 'machine forget m1 --yes',
+      'delete Task/1 --project shop', 'database create more --project shop', 'kill txserver/0', 'machine drain m1', 'machine forget m1 --yes',
       'upgrade finish --yes', 'export-bucket none']) {
       const { status, text } = viewer(command);
       assert(status === 1 && /administrator bob is read-only, and may not/.test(text), `${command}: ${text}`);

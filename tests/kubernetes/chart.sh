@@ -79,7 +79,7 @@ image: { tag: 9.0.0 }
 spreadBy: ""
 minReadySeconds: 10
 resources: { requests: { cpu: 400m, memory: 1Gi } }
-jobs: { upgradeFlags: [--timeout, 2m] }
+jobs: { upgradeFlags: [--timeout, 2m, --watch, 3s] }
 serviceAccount: { annotations: { example.com/role: backups } }
 extraVolumes: [{ name: more, configMap: { name: kube-root-ca.crt } }]
 extraVolumeMounts: [{ name: more, mountPath: /mnt/more }]

@@ -180,7 +180,7 @@ static CH_WAITS int recover(struct cli *cli, const struct cli_args *args)
 enum { TRAITS = CLI_SECURED | CLI_TIMED };
 
 const struct cli_command cli_admin_commands[] = {
-    { "admin", NULL, "List, add or remove administrators", .traits = CLI_SHARED_FLAGS },
+    { "admin", NULL, "List, add or remove administrators" },
     { "admin list", NULL, "List the administrators", "admin list", list, TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON) },
     { "admin token", "NAME", "Print the command by which a new administrator joins",

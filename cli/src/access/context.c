@@ -99,7 +99,7 @@ static CH_WAITS int context_delete(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_context_commands[] = {
     { "context", NULL, "Manage clusters from a remote workstation", "context", list,
-      CLI_SHARED_FLAGS, CLI_FLAGS(CLI_FLAG_JSON) },
+      .flags = CLI_FLAGS(CLI_FLAG_JSON) },
     { "context list", NULL, "List the contexts", "context list", list,
       .flags = CLI_FLAGS(CLI_FLAG_JSON) },
     { "context join", "ADDRESS TOKEN", "Become an administrator with a token of strata admin token",

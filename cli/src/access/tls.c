@@ -203,7 +203,7 @@ static CH_WAITS int monitor_delete(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_tls_commands[] = {
     { "tls", NULL, "Show or replace the server certificate of the client ports", "tls", tls_show,
-      CLI_CLUSTER | CLI_TIMED | CLI_SHARED_FLAGS, CLI_FLAGS(CLI_FLAG_JSON) },
+      CLI_CLUSTER | CLI_TIMED, CLI_FLAGS(CLI_FLAG_JSON) },
     { "tls set", "DNS_NAME CERTIFICATE_FILE KEY_FILE",
       "Present this certificate to clients that use the DNS name",
       "tls set db.example.com chain.pem key.pem", tls_set, CLI_CLUSTER | CLI_TIMED },

@@ -502,16 +502,6 @@ static CH_WAITS struct base_status check_folder(struct backing *b)
                             "look for backups");
 }
 
-struct base_status cli_rate_take(const struct cli_args *args, uint64_t *rate)
-{
-    const char *text = cli_text(args, "--rate", NULL);
-
-    return !text || base_size_parse(text, rate)
-               ? BASE_STATUS_OK
-               : base_status_make(BASE_INVALID_ARGUMENT, "--rate %s: must be a size, such as 50MiB",
-                                  text);
-}
-
 /* The command to resume names the backup and the time, because "newest" and an age will differ. */
 static CH_WAITS struct qry_origin origin_of(struct backing *b, const struct verb *verb,
                                             const struct cli_args *args)
@@ -538,7 +528,6 @@ static CH_WAITS struct qry_origin origin_of(struct backing *b, const struct verb
 static CH_WAITS struct base_status run(struct backing *b, const struct verb *verb,
                                        const struct cli_args *args)
 {
-    BASE_TRY(cli_rate_take(args, &b->options.options.rate));
     BASE_TRY(check_part(b, b->options.options.database));
     BASE_TRY(check_part(b, b->options.options.table));
     BASE_TRY(check_part(b, b->options.as));
@@ -605,17 +594,18 @@ static CH_WAITS int verb_run(struct cli *cli, const struct cli_args *args, const
                          .name = args->count > 1 ? args->words[1] : NULL,
                          .at = given(args, "--at"),
                          .options = { .as = given(args, "--as"),
-                                      .resume = cli_has(args, "--resume"),
-                                      .replace = cli_takes(args, "--replace") &&
-                                                 cli_has(args, "--replace") },
+                                      .resume = given(args, "--resume") != NULL,
+                                      .replace = given(args, "--replace") != NULL },
                          .bar = { cli->env, verb->doing },
                          .begun = ch_now(cli->env),
                          .json = cli_has(args, "--json"),
-                         .yes = cli_has(args, "--yes") };
+                         .yes = given(args, "--yes") != NULL };
     struct bak_options *options = &b.options.options;
 
     *options = (struct bak_options){ given(args, "--database"), given(args, "--table"),
                                      .tell = tell, .self = &b, .note = say };
+    if (given(args, "--rate"))
+        options->rate = (uint64_t)cli_number(args, "--rate", 0);
     if (verb->run == history)
         b.turn = args->words[0];
     else
@@ -696,11 +686,7 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
     return verb_run(cli, args, &(struct verb){ "clone", "cloning", "made", clone_database });
 }
 
-/* Released versions accept --rate, --resume and --yes with every verb here. Each verb hides
- * those that it ignores. CLI_SHARED_FLAGS would also ignore --at, which is unsafe. */
 // clang-format off
-#define HIDDEN_RATE { "--rate", CLI_TEXT, "SIZE" }
-#define HIDDEN(name) { name, CLI_SWITCH }
 #define DATABASE { CLI_FLAG_DATABASE("Only this database") }, CLI_FLAG_PROJECT
 #define TABLE { "--table", CLI_TEXT, "NAME", "Only this table." }
 #define RESUME { "--resume", CLI_SWITCH, NULL, "Continue after an interruption." }
@@ -714,8 +700,7 @@ static CH_WAITS int clone_run(struct cli *cli, const struct cli_args *args)
 #define LIVE (CLI_CLUSTER | CLI_TIMED)
 #define COPIES (LIVE | CLI_KNOWS_LEVEL | CLI_ANNOUNCED)
 
-static const struct cli_flag key_only[] = { CLI_FLAG_KEY,  HIDDEN_RATE,     HIDDEN("--resume"),
-                                            CLI_FLAG_JSON, HIDDEN("--yes"), { 0 } };
+static const struct cli_flag key_only[] = { CLI_FLAG_KEY, CLI_FLAG_JSON, { 0 } };
 
 const struct cli_command cli_backup_commands[] = {
     { "backup", NULL, "Back up and restore data, and recover it to a point in time",
@@ -726,12 +711,12 @@ const struct cli_command cli_backup_commands[] = {
     { "backup create", "TARGET", "Back up the running cluster", "backup create /mnt/backups",
       create_run, COPIES,
       CLI_FLAGS(DATABASE, TABLE, { "--at", CLI_TEXT, "TIME", "Read the database as of this time." },
-                SKEW_YES, CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON, HIDDEN("--resume")) },
+                SKEW_YES, CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON) },
     { "backup list", "TARGET", "List the backups", "backup list /mnt/backups", list_run, CLI_TIMED,
       key_only },
     { "backup verify", "TARGET [BACKUP]", "Check a backup for damage, by default the newest",
       "backup verify /mnt/backups", verify_run, CLI_TIMED,
-      CLI_FLAGS(CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON, HIDDEN("--resume"), HIDDEN("--yes")) },
+      CLI_FLAGS(CLI_FLAG_KEY, CLI_FLAG_RATE, CLI_FLAG_JSON) },
     { "backup restore", "TARGET [BACKUP]", "Restore a backup, by default the newest",
       "backup restore /mnt/backups", restore_run, COPIES,
       CLI_FLAGS(DATABASE, TABLE,
@@ -743,7 +728,7 @@ const struct cli_command cli_backup_commands[] = {
     { "backup history", "[on|off]", "Show or set a database's point-in-time recovery (7 days)",
       "backup history on --database shop/main", history_run, LIVE,
       CLI_FLAGS({ CLI_FLAG_DATABASE("The database"), .required = true }, CLI_FLAG_PROJECT,
-                CLI_FLAG_YES, HIDDEN_RATE, HIDDEN("--resume"), CLI_FLAG_JSON) },
+                CLI_FLAG_YES, CLI_FLAG_JSON) },
     { "backup clone", NULL, "Copy a database as it was at an earlier time",
       "backup clone --database shop/orders --at 90m --as old-orders", clone_run, COPIES,
       CLI_FLAGS({ CLI_FLAG_DATABASE("The database to read"), .required = true }, CLI_FLAG_PROJECT,
@@ -753,7 +738,7 @@ const struct cli_command cli_backup_commands[] = {
     { "backup abandon", NULL, "Give up an unfinished restore or clone, and keep what it wrote",
       "backup abandon --database shop/old-orders", abandon_run, COPIES,
       CLI_FLAGS({ CLI_FLAG_DATABASE("The unfinished database") }, CLI_FLAG_PROJECT,
-                { "--table", CLI_TEXT, "NAME", "The unfinished table." }, CLI_FLAG_YES, HIDDEN_RATE,
-                HIDDEN("--resume"), CLI_FLAG_JSON) },
+                { "--table", CLI_TEXT, "NAME", "The unfinished table." }, CLI_FLAG_YES,
+                CLI_FLAG_RATE, CLI_FLAG_JSON) },
     { 0 },
 };

@@ -177,7 +177,8 @@ static CH_WAITS struct base_status take_wanted(struct cli *cli, const struct cli
         BASE_TRY(cli_agent_address(cli, ch_bytes_of(schedule->machine), &agent));
     BASE_TRY(take_period(args, "--every", &schedule->every_s));
     BASE_TRY(take_period(args, "--keep", &schedule->keep_s));
-    return cli_rate_take(args, &schedule->rate);
+    schedule->rate = (uint64_t)cli_number(args, "--rate", (int64_t)schedule->rate);
+    return BASE_STATUS_OK;
 }
 
 /* Without --key-file the schedule keeps its key, also for a new target. `has_backups`: it keeps a

@@ -183,7 +183,7 @@ static CH_WAITS int job_kill(struct cli *cli, const struct cli_args *args)
 }
 
 const struct cli_command cli_job_commands[] = {
-    { "job", NULL, "List, add, change or stop jobs", .traits = CLI_SHARED_FLAGS },
+    { "job", NULL, "List, add, change or stop jobs" },
     { "job list", NULL, "List the jobs", "job list", job_list, CLI_CLUSTER,
       CLI_FLAGS(CLI_FLAG_JSON) },
     { "job submit", "FILE", "Start a new job from a job file", "job submit guest-book.yaml",

@@ -604,7 +604,7 @@ static const struct cli_flag removal_flags[] = {
 };
 
 const struct cli_command cli_machine_commands[] = {
-    { "machine", NULL, "List, add, drain, stop or remove machines", .traits = CLI_SHARED_FLAGS },
+    { "machine", NULL, "List, add, drain, stop or remove machines" },
     { "machine list", NULL, "List the machines", "machine list", list, TRAITS,
       CLI_FLAGS(CLI_FLAG_JSON) },
     { "machine cordon", "NAME", "Give a machine no new tasks", "machine cordon m2", machine_cordon,

@@ -452,7 +452,7 @@ static CH_WAITS int masters_change(struct cli *cli, const struct cli_args *args)
 
 const struct cli_command cli_master_commands[] = {
     { "masters", NULL, "Show the clustermasters and blockmasters, and which of them lead",
-      "masters", show, CLI_CLUSTER | CLI_SHARED_FLAGS, CLI_FLAGS(CLI_FLAG_JSON) },
+      "masters", show, CLI_CLUSTER, CLI_FLAGS(CLI_FLAG_JSON) },
     { "masters add", "[clustermaster|blockmaster] [MACHINE]",
       "Add a clustermaster on a machine of a local cluster, or a blockmaster", "masters add m4",
       masters_change, CLI_CLUSTER },

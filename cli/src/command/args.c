@@ -116,6 +116,8 @@ static void expectation_put(struct base_buf *out, const struct cli_flag *flag)
         base_buf_printf(out, "a duration from %" PRId64 "s to ", flag->min);
         base_duration_put(out, flag->max * SECOND_NS);
         base_buf_printf(out, ", such as 90s, 10m or 1h");
+    } else if (flag->min == 0) {
+        base_buf_printf(out, "a size, such as 512MiB or 10GiB");
     } else {
         base_buf_printf(out, "a size of at least ");
         base_size_put(out, flag->min);
@@ -232,7 +234,6 @@ int64_t cli_duration_ns(const struct cli_args *args, const char *name, int64_t f
 
 struct typed_flag {
     const char *name, *value; /* `value` NULL: none was given */
-    bool known;               /* some verb of the noun has this flag */
 };
 
 struct parser {
@@ -296,8 +297,7 @@ static int flag_take(struct parser *p, char *text, const char *next)
     else if (!flag && command && command->traits & CLI_DASH_WORDS)
         word_take(p, text);
     else
-        p->typed[p->typed_count++] =
-            (struct typed_flag){ name, takes_next ? next : value, flag != NULL };
+        p->typed[p->typed_count++] = (struct typed_flag){ name, takes_next ? next : value };
     return 1 + takes_next;
 }
 
@@ -415,9 +415,7 @@ static bool flag_check(const struct parser *p, const struct typed_flag *typed)
     struct cli_given given = { flag, typed->value ? typed->value : "" };
 
     if (!flag)
-        return (typed->known && p->noun && p->noun->traits & CLI_SHARED_FLAGS &&
-                strcmp(typed->name, "--json") != 0) ||
-               flag_unknown(p, typed->name);
+        return flag_unknown(p, typed->name);
     bool twice = flag->type != CLI_LIST && cli_has(args, flag->name);
     const char *wrong = twice                                       ? "is given twice"
                         : flag->type == CLI_SWITCH && typed->value  ? "takes no value"
@@ -434,16 +432,6 @@ static bool flag_check(const struct parser *p, const struct typed_flag *typed)
         return false;
     args->given[args->given_count++] = given;
     return true;
-}
-
-static void switches_take(const struct parser *p)
-{
-    for (size_t i = 0; i < p->typed_count; i++) {
-        const struct cli_flag *flag = flag_find(p->args->command, p->typed[i].name);
-
-        if (flag && flag->type == CLI_SWITCH)
-            p->args->given[p->args->given_count++] = (struct cli_given){ flag, "" };
-    }
 }
 
 static bool required_flags_check(const struct parser *p)
@@ -526,10 +514,6 @@ bool cli_args_parse(const struct cli_section *table, int argc, char **argv,
     if (!args->command || !cli_is_runnable(args->command)) {
         cli_help_print(table, args->command, stderr);
         return false;
-    }
-    if (args->command->traits & CLI_IGNORES_ARGUMENTS) {
-        switches_take(&p);
-        return true;
     }
     for (size_t i = 0; i < p.typed_count; i++)
         if (!flag_check(&p, &p.typed[i]))

@@ -54,18 +54,14 @@ enum cli_traits {
     CLI_RUNNING = 1 << 2,               /* fail at once if a local cluster is stopped */
     CLI_TIMED = 1 << 3,                 /* get the cluster's time first */
     CLI_ALL_ZONES = 1 << 4,             /* do not choose a zone unless --zone names one */
-    CLI_THIS_HOST = 1 << 5,  /* it starts or stops processes: ignore the current context */
-    CLI_DASH_WORDS = 1 << 6, /* an unknown flag is a word, such as -KILL */
-    CLI_HIDDEN = 1 << 7,     /* for Strata's own use: only its own help shows it */
-    /* On the entry of a noun: each verb accepts and ignores the flags of the other verbs, as
-     * earlier releases did. --json is an exception, because it promises JSON. */
-    CLI_SHARED_FLAGS = 1 << 8,
-    CLI_IGNORES_ARGUMENTS = 1 << 9, /* any flags and words may follow it; its own switches count */
-    CLI_READS_STDIN = 1 << 10,      /* its word may be "-" */
-    CLI_ANNOUNCED = 1 << 11,        /* call cli_announce first */
+    CLI_THIS_HOST = 1 << 5,   /* it starts or stops processes: ignore the current context */
+    CLI_DASH_WORDS = 1 << 6,  /* an unknown flag is a word, such as -KILL */
+    CLI_HIDDEN = 1 << 7,      /* for Strata's own use: only its own help shows it */
+    CLI_READS_STDIN = 1 << 8, /* its word may be "-" */
+    CLI_ANNOUNCED = 1 << 9,   /* call cli_announce first */
     /* Load the cluster, and refuse one of a feature level that this command does not know. Every
      * subcommand that repairs, recovers, backs up, restores or copies needs this. */
-    CLI_KNOWS_LEVEL = 1 << 12 | CLI_CLUSTER
+    CLI_KNOWS_LEVEL = 1 << 10 | CLI_CLUSTER
 };
 
 struct cli;

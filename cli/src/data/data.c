@@ -269,17 +269,19 @@ const struct cli_command cli_data_commands[] = {
           CLI_FLAG_JSON),
       cli_db_flags },
     { "get", "KEY...", "Print entities as JSON", "get Country/CH/City/5", get_run, CLI_DB_TRAITS,
-      CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags,
-      "A key is a path of kinds, each with an ID or a name. A name that looks like an ID has "
-      "quotes: City/'5'.\n"
-      "A member __types__ has what JSON does not tell, such as which texts are timestamps and "
-      "which values are unindexed. So strata put stores the output as it was." },
+      .more_flags = cli_db_flags,
+      .details =
+          "A key is a path of kinds, each with an ID or a name. A name that looks like an ID has "
+          "quotes: City/'5'.\n"
+          "A member __types__ has what JSON does not tell, such as which texts are timestamps and "
+          "which values are unindexed. So strata put stores the output as it was." },
     { "put", "KEY JSON", "Store an entity, or replace all its properties",
       "put City/Bern '{\"population\": 134000}'", put_run, CLI_DB_TRAITS,
-      CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags,
-      "JSON is an object of properties, or what strata get prints. A member __types__ gives "
-      "properties a type, or excludes them from indexes: {\"due\": \"timestamp\", \"notes\": "
-      "\"text unindexed\"}." },
+      .more_flags = cli_db_flags,
+      .details =
+          "JSON is an object of properties, or what strata get prints. A member __types__ gives "
+          "properties a type, or excludes them from indexes: {\"due\": \"timestamp\", \"notes\": "
+          "\"text unindexed\"}." },
     { "delete", "[KEY...]", "Delete entities, or whole kinds and namespaces", "delete City/Bern",
       delete_run, CLI_DB_TRAITS,
       CLI_FLAGS({ "--kinds", CLI_TEXT, "KIND,...", "All entities of these kinds." },

@@ -25,10 +25,6 @@ struct cli_db {
 /* --project, --database and --namespace. */
 extern const struct cli_flag cli_db_flags[];
 #define CLI_DB_TRAITS (CLI_CLUSTER | CLI_RUNNING)
-/* For subcommands that have always accepted --json, and print JSON or nothing without it too. */
-// clang-format off
-#define CLI_FLAG_JSON_IGNORED { "--json", CLI_SWITCH }
-// clang-format on
 
 /* Reads cli_db_flags, and does not connect. */
 struct cli_db cli_db_named(struct cli *cli, const struct cli_args *args);

@@ -349,6 +349,6 @@ const struct cli_command cli_index_commands[] = {
     { "index yaml", NULL, "Print the indexes as an index.yaml", "index yaml", yaml_run,
       CLI_DB_TRAITS, CLI_FLAGS(CLI_FLAG_JSON), cli_db_flags },
     { "index delete", "ID", "Delete an index", "index delete 3", delete_run, CLI_DB_TRAITS,
-      CLI_FLAGS(CLI_FLAG_JSON_IGNORED), cli_db_flags },
+      .more_flags = cli_db_flags },
     { 0 },
 };

@@ -320,7 +320,7 @@ static const struct cli_flag roll_flags[] = {
 
 const struct cli_command cli_upgrade_commands[] = {
     { "upgrade", "PACKAGE", "Upgrade the cluster, one task or machine at a time",
-      "upgrade strata-1.5.0.deb", upgrade_start, CLI_CLUSTER | CLI_SHARED_FLAGS,
+      "upgrade strata-1.5.0.deb", upgrade_start, CLI_CLUSTER,
       CLI_FLAGS({ "--watch", CLI_DURATION, "DURATION",
                   "How long the cluster must stay healthy after each step. The default is 3s.", 0,
                   CLI_DAY_S }),

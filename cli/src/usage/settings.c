@@ -111,15 +111,12 @@ static bool project_take(struct change *change, const char *name)
 
 static CH_WAITS int quota_set(struct cli *cli, const struct cli_args *args)
 {
-    static const struct cli_flag size = { "--stored-bytes", CLI_SIZE, .min = 1, .max = INT64_MAX };
     struct change change = { 0 };
     int64_t reads = cli_number(args, "--reads-per-second", 0),
-            writes = cli_number(args, "--writes-per-second", 0), bytes = 0;
+            writes = cli_number(args, "--writes-per-second", 0),
+            bytes = cli_number(args, "--stored-bytes", 0);
     if (!project_take(&change, args->words[0]))
         return CLI_USAGE;
-    /* The table would answer a wrong size with CLI_USAGE. Released versions fail. */
-    if (cli_has(args, size.name) && !cli_value_parse(&size, cli_text(args, size.name, ""), &bytes))
-        return CLI_FAILED;
     if (!reads && !writes && !bytes)
         return cli_usage(args, "give --reads-per-second, --writes-per-second or --stored-bytes");
     change.limits[CH_READ_RATE] = (uint64_t)reads;
@@ -196,7 +193,7 @@ const struct cli_command cli_quota_commands[] = {
       quota_set, QUOTA_TRAITS,
       CLI_FLAGS({ "--reads-per-second", CLI_NUMBER, "N", "Limit reads.", 1, RATE_MAX },
                 { "--writes-per-second", CLI_NUMBER, "N", "Limit writes.", 1, RATE_MAX },
-                { "--stored-bytes", CLI_TEXT, "SIZE", "Limit storage." }) },
+                { "--stored-bytes", CLI_SIZE, "SIZE", "Limit storage.", 1, INT64_MAX }) },
     { "quota delete", "PROJECT [QUOTA]", "Delete one quota of a project, or all",
       "quota delete shop stored_bytes", quota_delete, QUOTA_TRAITS },
     { 0 },

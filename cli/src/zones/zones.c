@@ -748,7 +748,7 @@ const struct cli_command cli_zone_commands[] = {
       "Make clusters on several hosts the zones of one system", "zones connect east west north",
       zones_connect, CLI_ALL_ZONES,
       .details = "Name one context for each zone, also for those that are connected already." },
-    { "zone", NULL, "Stop, start, partition or remove a zone", .traits = CLI_SHARED_FLAGS },
+    { "zone", NULL, "Stop, start, partition or remove a zone" },
     { "zone stop", "NAME", "Stop a zone of a local cluster", "zone stop zone-b", zone_stop,
       CLI_ALL_ZONES,
       CLI_FLAGS({ "-9", CLI_SWITCH, NULL, "Kill its processes, as a power failure would." }) },

@@ -114,8 +114,8 @@ function entities() {
   assert.match(json('sample cities.tsv').queries[0].answer, /^Mumbai \d+, Delhi/);
   assert.deepEqual(json('index list').indexes, [], 'the sample leaves no index in a secured cluster');
 
-  assert.deepEqual(jsonLines('put T/1 {"a":1} --database orders'), []);
-  assert.equal(jsonLines('get T/1 --database orders').length, 1);
+  assert.equal(run('put T/1 {"a":1} --database orders').stdout, '');
+  assert.equal(JSON.parse(run('get T/1 --database orders').stdout).a, 1);
   assert.deepEqual(json('export one.jsonl --database orders'), { entities: 1 });
   has(json('import one.jsonl --database spare'), { entities: 1 });
   assert.match(run('operations').stdout, / 1 entity /);
@@ -129,7 +129,7 @@ function entities() {
   fs.writeFileSync(`${dir}/index.yaml`, JSON.stringify({ indexes: [index] }));
   has(json('index load index.yaml').indexes[0], { ...index, note: 'added' });
   assert.deepEqual(json('index yaml').indexes, [index]);
-  assert.deepEqual(jsonLines(`index delete ${json('index list').indexes[0].id}`), []);
+  assert.equal(run(`index delete ${json('index list').indexes[0].id}`).stdout, '');
 }
 
 function tables() {
@@ -263,7 +263,7 @@ function backups() {
 function databaseForms() {
   for (const flags of ['--database orders --project shop', '--database shop/orders', '--database projects/shop/databases/orders']) {
     env.DATASTORE_PROJECT_ID = 'elsewhere';
-    assert.equal(jsonLines(`get T/1 ${flags}`).length, 1, flags);
+    assert.equal(JSON.parse(run(`get T/1 ${flags}`).stdout).a, 1, flags);
     has(json(`check ${flags}`), { databases: 1, entities: 1 });
     has(json(`backup history ${flags}`), { database: 'projects/shop/databases/orders', retentionSeconds: 3600 });
   }

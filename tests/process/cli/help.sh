@@ -21,22 +21,24 @@ exits() {
 exits 0 --version
 exits 0 help tls
 exits 0 upgrade rollback -h
-exits 0 context list --as ignored
+exits 0 context list
 exits 0 authority new ca main
 exits 1 authority new ca main
 exits 1 context use nowhere
 exits 1 zones connect nowhere else
-exits 1 backup verify nowhere --yes
+exits 1 backup verify nowhere
 exits 2 metrics some_metric --last 5m
 exits 2 credentials list
 exits 2 entity-groups move - - 1
-exits 2 zone heal zone-a -9
-exits 2 upgrade rollback --timeout 5 --watch 0
+exits 2 zone heal zone-a
+exits 2 upgrade rollback --timeout 5
 
 shows 'usage: strata machine drain NAME' machine drain --help
 "$strata" machine drain --help | grep -q 'machine forget' && fail "the help of a verb has other verbs"
 refuses 'Did you mean "strata status"?' stauts
 refuses 'did you mean --json?' status --jsno
+refuses 'unknown flag --as' context list --as other
+refuses 'unknown flag --yes' backup verify nowhere --yes
 refuses 'no command "\u001b[2J"' $'\e[2J'
 
 "$strata" manual markdown | diff "$here/../../../docs/reference/cli.md" - >changes ||

@@ -75,7 +75,7 @@ start --data-dir "$dir/data"
 said 'orders.csv: --data-dir has the data of an earlier run'
 shows 'tables/orders 3 2' table list
 shows 'tables/users 1 1' table list
-shows '"done": true' get Task/taxes --json
+shows '"done": true' get Task/taxes
 rm -r "$dir/saved" && touch "$dir/saved"
 kill "$emulator"
 wait "$emulator" && fail "a failed export ended with 0"

@@ -26,7 +26,7 @@ done
   echo "{\"key\": $(key_in typed other home ', "id": 2'), \"properties\": {\"key\": {\"stringValue\": \"U/2\", $off}}}"
 } >"$dir/typed.jsonl"
 shows 'imported 2' import "$dir/typed.jsonl" "${typed[@]}"
-before=$(stored) first=$("$strata" get U/1 "${typed[@]}") second=$("$strata" get U/2 --json "${typed[@]}")
+before=$(stored) first=$("$strata" get U/1 "${typed[@]}") second=$("$strata" get U/2 "${typed[@]}")
 listed=$("$strata" gql 'SELECT * FROM U' --json "${typed[@]}")
 [ "$listed" = "$first"$'\n'"$second" ] || fail "gql --json differs from get: $listed"
 shows '' delete U/1 U/2 "${typed[@]}"

@@ -8,8 +8,9 @@ export STRATA_DIR=$dir/cell STRATA_JOBS_DIR=$dir/jobs
 . "$(dirname "$0")/expect.sh"
 other() { "$(dirname "$0")/../../support/other-version" "$bin/.." "$dir/$1" "$@" && echo "$dir/$1/bin"; }
 refuses() { # 'TEXT' ARGUMENTS OF strata upgrade…
-  local text
-  text=$("$strata" upgrade --watch 0 "${@:2}" 2>&1) && fail "upgrade ${*:2}: succeeded: $text"
+  local text watch=(--watch 0)
+  [[ $2 != rollback && $2 != finish ]] || watch=()
+  text=$("$strata" upgrade "${watch[@]}" "${@:2}" 2>&1) && fail "upgrade ${*:2}: succeeded: $text"
   grep -qF -e "$1" <<<"$text" || fail "upgrade ${*:2}: no \"$1\" in: $text"
 }
 soon() { # 'TEXT' PROGRAM…

@@ -24,6 +24,8 @@ refuses 'strata COMMAND'
 refuses nonsense nonsense
 refuses 'day|month' usage --by week
 refuses --stored-bytes quota set shop
+refuses 'must be a size' quota set shop --stored-bytes much
+refuses 'must be a size' backup verify vault --rate fast
 refuses 'not a project ID' quota set a/b --reads-per-second 1
 refuses 'is no cluster' machine-init m1
 refuses --datastore-port up --datastore-port 65536

@@ -17,7 +17,7 @@ static const struct cli_command commands[] = {
                     { "--kind", CLI_CHOICE, "fast|cheap", "" }, { "--from", CLI_PATH, "FILE", "" },
                     { "--secret", CLI_SWITCH }, CLI_FLAG_YES) },
     { "volume delete", "NAME...", "About", .run_plain = nothing },
-    { "node", NULL, "About", .traits = CLI_SHARED_FLAGS, .run_plain = nothing },
+    { "node", NULL, "About", .run_plain = nothing },
     { "node add", NULL, "About", .run_plain = nothing,
       .flags = CLI_FLAGS({ "--name", CLI_TEXT, "NAME", "", .required = true }) },
     { "load", "FILE", "About", .run_plain = nothing },
@@ -133,10 +133,10 @@ Test(args, misused_flags)
     refused("node add --name=", "usage: strata node add --name NAME\n");
 }
 
-Test(args, only_some_nouns_ignore_the_flags_of_other_verbs)
+Test(args, a_verb_refuses_the_flags_of_other_verbs)
 {
     refused("volume delete v --yes", "unknown flag --yes");
-    cr_assert_eq(accepted("node --name n", "node")->given_count, 0);
+    refused("node --name n", "unknown flag --name");
     refused("node --yes", "unknown flag --yes");
 }
 
