@@ -13,7 +13,7 @@ const FREE_PORTS = ['--datastore-port', '0', '--bigtable-port', '0'];
 const SECOND_QUERYSERVER = `name: second
 owner: strata
 command: queryserver
-args: ["--front=127.0.0.1:0"]
+args: ["--front=127.0.0.1:0", "--create-indexes=true"]
 resources: { cpu: 300m, memory: 256MiB }
 after: [txserver]
 `;

@@ -126,7 +126,6 @@ static CH_WAITS struct base_status job_load(struct cli *cli, const char *path,
     }
     if (jobs->count == CLI_JOBS_MAX)
         return base_status_make(BASE_RESOURCE_EXHAUSTED, "more than %d job files", CLI_JOBS_MAX);
-    file.default_variants = true;
     jobs->all[jobs->count++] = (struct cli_up_job){ file };
     return BASE_STATUS_OK;
 }

@@ -72,8 +72,6 @@ struct clu_job_context {
 struct clu_job_file {
     struct base_bytes yaml;
     const char *name; /* for errors */
-    /* If the file has no key `variants`, it gets those that `strata up` of 1.1.0 had built in. */
-    bool default_variants;
 };
 struct clu_resolved_job {
     Strata__Clustermgr__V1__JobSpec *spec;

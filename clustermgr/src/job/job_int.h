@@ -13,8 +13,4 @@ bool clu__job_expand(const struct clu_job_context *context, const char **text,
 void clu__job_args_add(CLU_PB(JobSpec) * spec, const ProtobufCBinaryData *args, size_t count,
                        struct base_arena *arena);
 
-/* job_defaults.c */
-void clu__job_default_variants(const struct clu_job_context *context, struct base_arena *arena,
-                               struct clu_resolved_job *job);
-
 #endif

@@ -537,8 +537,6 @@ struct base_status clu_job_resolve(const struct clu_job_file *job_file,
     yaml_parser_delete(&parser);
     BASE_TRY(status);
     *job = (struct clu_resolved_job){ parse.spec, parse.autostart };
-    if (context && job_file->default_variants && !parse.variants)
-        clu__job_default_variants(context, arena, job);
     return base_status_wrap(clu_job_check(job->spec), "%s", file);
 }
 

@@ -22,17 +22,7 @@ static struct clu_job_file shipped(const char *job, struct base_arena *arena)
     // NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): fread returns at most its count.
     text[fread(text, 1, (1 << 14) - 1, file)] = '\0';
     fclose(file);
-    return (struct clu_job_file){ base_bytes_str(text), path, true };
-}
-
-/* The file as 1.1.0 had it. */
-static struct clu_job_file without_variants(struct clu_job_file file)
-{
-    const char *text = (const char *)file.yaml.data, *variants = strstr(text, "\nvariants:");
-
-    cr_assert(variants, "%s", file.name);
-    file.yaml.len = (size_t)(variants - text);
-    return file;
+    return (struct clu_job_file){ base_bytes_str(text), path };
 }
 
 static struct clu_resolved_job resolve(struct clu_job_file file, struct clu_job_context context,
@@ -113,47 +103,6 @@ Test(variants, mistakes_are_found_where_they_do_not_apply)
                   "%s: %s", cases[i][0], base_status_text(&status));
         base_status_free(&status);
     }
-    base_arena_free(&arena);
-}
-
-Test(variants, files_of_1_1_0_give_the_same_jobs)
-{
-    /* In every cluster, a file without variants gives `strata up` the job of today's file. */
-    static const char *const jobs[] = { "blockmaster", "blockserver",  "compactor",    "console",
-                                        "queryserver", "tabletmaster", "tabletserver", "txserver" };
-
-    for (size_t i = 0; i < sizeof(jobs) / sizeof(jobs[0]); i++) {
-        struct base_arena arena = { 0 };
-        struct clu_job_file file = shipped(jobs[i], &arena);
-
-        for (unsigned conditions = 0; conditions < 2 * CLU_IF_ALLOW_RESET; conditions++) {
-            if ((conditions & CLU_IF_MULTI_HOST) && (conditions & CLU_IF_CONSOLE))
-                continue; /* there is no such cluster */
-            struct clu_resolved_job now = resolve(file, context_of(conditions), &arena),
-                                    old = resolve(without_variants(file), context_of(conditions),
-                                                  &arena);
-
-            cr_assert_eq(now.autostart, old.autostart, "%s, %#x", jobs[i], conditions);
-            cr_assert(!now.autostart || ch_proto_equal(&now.spec->base, &old.spec->base), "%s, %#x",
-                      jobs[i], conditions);
-        }
-        base_arena_free(&arena);
-    }
-}
-
-Test(variants, defaults_are_only_for_up_and_for_files_without_variants)
-{
-    /* `strata job submit` takes an old file as it is written, and `variants: []` means none. */
-    struct base_arena arena = { 0 };
-    struct clu_job_file file = without_variants(shipped("queryserver", &arena));
-
-    cr_assert_str_eq(args_of(resolve(file, context_of(CLU_IF_ZONES), &arena).spec, &arena),
-                     "--create-indexes=true --export-dir=/d/exports --zones=/z");
-    file.default_variants = false;
-    cr_assert_eq(resolve(file, context_of(CLU_IF_ZONES), &arena).spec->n_args, 0);
-    file = (struct clu_job_file){ base_bytes_str("name: q\ncommand: queryserver\nvariants: []"),
-                                  "q", true };
-    cr_assert_eq(resolve(file, context_of(0), &arena).spec->n_args, 0);
     base_arena_free(&arena);
 }
 
