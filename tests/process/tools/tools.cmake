@@ -2,8 +2,8 @@
 set(STRATA_TESTED_LAYER tools)
 if(TARGET strata AND NOT STRATA_SANITIZE)
   strata_check(walls COMMAND ${CMAKE_SOURCE_DIR}/tools/check-walls ${CMAKE_BINARY_DIR} NEEDS programs)
-  strata_check(interfaces COMMAND ${CMAKE_SOURCE_DIR}/tools/check-interfaces ${CMAKE_BINARY_DIR} SLOW) # The quick tests install no clang.
-  strata_check(test_check_interfaces COMMAND ${CMAKE_CURRENT_LIST_DIR}/interfaces.sh SLOW)
+  strata_check(settings_kept COMMAND ${CMAKE_SOURCE_DIR}/tools/check-settings)
+  strata_check(test_check_settings COMMAND ${CMAKE_CURRENT_LIST_DIR}/settings.sh)
   strata_check(reference_pages COMMAND ${CMAKE_SOURCE_DIR}/tools/generate-reference --check)
   strata_check(style COMMAND ${CMAKE_SOURCE_DIR}/tools/check-style)
   strata_check(format COMMAND ${CMAKE_SOURCE_DIR}/tools/format --check SLOW TIMEOUT 600)

@@ -58,7 +58,10 @@ const cases = [
   ['an enum value renamed', 'BLUE = 2', 'GREEN = 2', 'value 2 is named GREEN now'],
   ['an enum value renumbered', 'BLUE = 2', 'BLUE = 3', 'Color.BLUE: number 2 is 3 now'],
   ['an enum removed', 'enum Color { NONE = 0; RED = 1; BLUE = 2; }', 'enum Shade { NONE = 0; RED = 1; BLUE = 2; }', 'Color: the enum is gone', ['Color color', 'Shade color']],
-  ['a method removed', '  rpc Watch(Row) returns (stream Row);\n', '', 'Demo.Watch: the method is gone'],
+  ['a method removed', '  rpc Watch(Row) returns (stream Row);\n', '', null],
+  ['a method removed with its request', 'rpc Do(Empty) returns (Empty);', '', null, ['message Empty {}', '']],
+  ['a method removed with another message', 'rpc Do(Empty) returns (Empty);', '', 'Row.Inner: the message is gone', ['message Inner { bool on = 1; }', '']],
+  ['a method removed with a part of a request that stays', 'rpc Watch(Row) returns (stream Row);', '', 'Row.Inner: the message is gone', ['message Inner { bool on = 1; }', '']],
   ['a method of another type', 'rpc Get(Row) returns (Row)', 'rpc Get(Empty) returns (Row)', 'input_type was .strata.demo.v1.Row'],
   ['another reply', 'rpc Get(Row) returns (Row)', 'rpc Get(Row) returns (Empty)', 'output_type'],
   ['no stream any more', 'returns (stream Row)', 'returns (Row)', 'server_streaming was true'],
@@ -88,6 +91,13 @@ cases.forEach(([what, from, to, word, also], i) => {
   failed++;
   console.log(`FAILED: ${what}: exit ${got.status}, wanted ${word || 'no complaint'}\n${got.stdout}${got.stderr}`);
 });
+// Users' programs call Google's methods, so none of those may go.
+const googles = before.replace('package strata.', 'package google.');
+const lacking = run(tree('google', googles), '--proto', tree('lacking', googles.replace('rpc Do(Empty) returns (Empty);', '')));
+if (lacking.status !== 1 || !lacking.stdout.includes('Other.Do: the method is gone')) {
+  failed++;
+  console.log(`FAILED: a method of Google's removed: exit ${lacking.status}\n${lacking.stdout}${lacking.stderr}`);
+}
 for (const bad of [path.join(tmp, 'nowhere'), tree('unreadable', 'syntax = "proto3"; message {')]) {
   const got = run(bad, '--proto', base);
   if (got.status === 2 && got.stderr) continue;
@@ -95,5 +105,5 @@ for (const bad of [path.join(tmp, 'nowhere'), tree('unreadable', 'syntax = "prot
   console.log(`FAILED: base ${bad}: exit ${got.status}, wanted 2`);
 }
 fs.rmSync(tmp, { recursive: true });
-console.log(`${cases.length + 2} cases, ${failed} failed`);
+console.log(`${cases.length + 3} cases, ${failed} failed`);
 process.exit(failed ? 1 : 0);
