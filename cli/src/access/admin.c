@@ -133,23 +133,9 @@ static CH_WAITS int list(struct cli *cli, const struct cli_args *args)
     return cli_exit(cli, admins_list(cli));
 }
 
-static CH_WAITS struct base_status viewer_invite(struct cli *cli, const char *name)
-{
-    struct cli_record record;
-
-    BASE_TRY(cli_record_read(cli, &record));
-    if (record.level < 4)
-        return base_status_make(
-            BASE_FAILED_PRECONDITION,
-            "--read-only needs feature level 4; run `strata upgrade finish` first");
-    return cli_invite(cli, name, true, NULL);
-}
-
 static CH_WAITS int token(struct cli *cli, const struct cli_args *args)
 {
-    return cli_exit(cli, cli_has(args, "--read-only")
-                             ? viewer_invite(cli, args->words[0])
-                             : cli_invite(cli, args->words[0], false, NULL));
+    return cli_exit(cli, cli_invite(cli, args->words[0], cli_has(args, "--read-only"), NULL));
 }
 
 static CH_WAITS int delete_one(struct cli *cli, const struct cli_args *args)

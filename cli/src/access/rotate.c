@@ -18,14 +18,8 @@ static CH_WAITS struct base_status rotation_get(struct cli *cli, CLI_PB(Rotation
     CLI_PB(GetRotationRequest) request = STRATA__CLUSTERMGR__V1__GET_ROTATION_REQUEST__INIT;
 
     BASE_TRY(cli_cell_refresh(cli));
-    struct base_status status =
-        cli_master_call(cli, METHOD(roster, ROSTER__GET_ROTATION), &request, CLI_CALL_MS, rotation);
-
-    if (status.code != BASE_UNIMPLEMENTED)
-        return status;
-    base_status_free(&status);
-    return base_status_make(BASE_FAILED_PRECONDITION,
-                            "rotation needs feature level 4; upgrade the cluster first");
+    return cli_master_call(cli, METHOD(roster, ROSTER__GET_ROTATION), &request, CLI_CALL_MS,
+                           rotation);
 }
 
 static void waits_print(const char *waits)

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "backup/backup.h"
-#include "chassis/s3.h"
 #include "backup/schedule.h"
 #include "backups.h"
 #include "base/units.h"
+#include "chassis/version.h"
 #include "clustermgr/job.h"
 #include "common/level.h"
 #include "console/operations.h"

@@ -3,8 +3,8 @@
  *
  * The clustermaster keeps what a machine is for, and moves tasks that keep nothing. This command
  * does the rest of a drain: it gives the machine's clustermaster to another machine, and releases
- * one pinned task after the other when the others have what it keeps. From feature level 6 a
- * txserver leaves by itself. An interrupted drain goes on when the command is given again. */
+ * one pinned task after the other when the others have what it keeps. A txserver leaves by
+ * itself. An interrupted drain goes on when the command is given again. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -27,7 +27,7 @@ void cli_announce_within(struct cli *cli, const struct cli_args *args, int64_t t
     /* A file's name need not be UTF-8. */
     request.arguments =
         ch_data_str(base_bytes_show(&cli->arena, base_bytes_str(line + (*line == ' ')), SIZE_MAX));
-    /* The log fails open, and a cluster below feature level 4 has none. */
+    /* The log fails open. */
     base_status_drop(cli_master_call(
         cli, &strata__chassis__v1__audit__service.methods[STRATA__CHASSIS__V1__AUDIT__ANNOUNCE],
         &request, timeout_ms, &reply));

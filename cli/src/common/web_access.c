@@ -16,7 +16,7 @@ struct base_status cli_web_access_check(struct cli *cli, const struct cli_args *
 }
 
 /* Whether the task shows another value. One that does not answer reads the settings when it starts
- * again, and one of an earlier release has no such key. */
+ * again. */
 static CH_WAITS bool is_behind(struct cli *cli, const CLI_PB(Task) * task, const char *key,
                                const char *value)
 {

@@ -21,7 +21,6 @@ struct view {
     bool is_protected;
     bool keeps_nulls;    /* it is a materialized view from before feature level 7 */
     bool pending;        /* it is to be written to the target */
-    bool created;        /* this pass has written it */
     bool replaces;       /* the target has another query under this id */
     const char *refusal; /* of the last try */
 };
@@ -100,7 +99,7 @@ static CH_WAITS struct base_status materialized_write(struct copy *copy, const s
     void *reply;
 
     wanted.query = view->query;
-    /* For a view from Google the target chooses, so that it may be a cluster at level 6. */
+    /* A view from Google needs no rule, because the target omits NULLs by default. */
     if (!copy->source.is_google && !copy->target.is_google) {
         wanted._strata_omits_nulls_case =
             NAME(MATERIALIZED_VIEW___STRATA_OMITS_NULLS_STRATA_OMITS_NULLS);
@@ -202,8 +201,7 @@ static CH_WAITS struct base_status pending_write(struct copy *copy, struct views
                 return base_status_wrap(status, "%s", view->text);
             view->pending = base_failed(status);
             view->refusal = cli_one_line(&copy->pass, base_bytes_str(base_status_text(&status)));
-            view->created = !view->pending;
-            if (view->created)
+            if (!view->pending)
                 copy_part_keep(copy, view->text, ch_bytes_of(view->query));
             progress |= !view->pending;
             base_status_free(&status);
@@ -258,29 +256,6 @@ static struct base_status ids_check(struct copy *copy, const struct views *targe
     return BASE_STATUS_OK;
 }
 
-/* Servers before level 7 ignore the rules that a request names, so only their list shows that. */
-static CH_WAITS struct base_status rules_check(struct copy *copy, const struct views *source)
-{
-    struct views target = { .kind = source->kind };
-    bool listed = false;
-
-    for (size_t i = 0; i < source->n_all; i++) {
-        const struct view *view = &source->all[i];
-
-        if (!view->created || view->keeps_nulls)
-            continue;
-        if (!listed)
-            BASE_TRY(views_read(copy, &copy->target, &target));
-        listed = true;
-        const struct view *made = view_find(&target, view->id);
-
-        if (made && made->keeps_nulls)
-            copy_note(copy, "%s keeps NULLs in the target, which is below feature level 7",
-                      view->text);
-    }
-    return BASE_STATUS_OK;
-}
-
 static CH_WAITS struct base_status kind_copy(struct copy *copy, const struct kind *kind)
 {
     struct views source = { kind }, target = { kind };
@@ -314,8 +289,7 @@ static CH_WAITS struct base_status kind_copy(struct copy *copy, const struct kin
     for (size_t i = 0; i < target.n_all; i++)
         if (!view_find(&source, target.all[i].id))
             copy_difference(copy, "only in the target", target.all[i].text);
-    BASE_TRY(pending_write(copy, &source));
-    return kind->stored ? rules_check(copy, &source) : BASE_STATUS_OK;
+    return pending_write(copy, &source);
 }
 
 struct base_status copy_bigtable_views(struct copy *copy)

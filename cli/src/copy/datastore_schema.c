@@ -23,7 +23,6 @@ struct index {
 /* What one side has. All of it is in the pass's arena. */
 struct schema {
     bool served;
-    bool indexes_unknown;    /* Strata 1.1.0 does not list them here */
     PB(Database) * database; /* NULL: it does not exist yet */
     struct index *indexes;
     PB(Field) * *ttls;
@@ -213,12 +212,7 @@ static CH_WAITS struct base_status indexes_read(struct copy *copy, struct copy_s
         return BASE_STATUS_OK;
     request.parent = kind_name(copy, BASE_BYTES_LIT("-"));
     do {
-        struct base_status status =
-            copy_call(side, METHOD(LIST_INDEXES), &request, &copy->pass, &reply);
-
-        schema->indexes_unknown = status.code == BASE_UNIMPLEMENTED;
-        if (base_failed(status))
-            return base_status_unless(status, BASE_UNIMPLEMENTED);
+        BASE_TRY(copy_call(side, METHOD(LIST_INDEXES), &request, &copy->pass, &reply));
         schema->index_count += reply->n_indexes;
         for (size_t i = 0; i < reply->n_indexes; i++)
             if (is_chosen(copy, kind_of(reply->indexes[i]->name, "/indexes/", &id)))
@@ -531,12 +525,6 @@ static CH_WAITS struct base_status indexes_copy(struct copy *copy, struct schema
 {
     BASE_TRY(indexes_read(copy, &copy->source, source));
     BASE_TRY(indexes_read(copy, &copy->target, target));
-    if (source->indexes_unknown || target->indexes_unknown) {
-        copy_note(copy, "the %s does not list its indexes; load them with strata index load",
-                  source->indexes_unknown ? "source" : "target");
-        copy_omit(copy, "indexes, which a side does not list", NULL);
-        return BASE_STATUS_OK;
-    }
     for (size_t i = 0; i < source->n_indexes; i++)
         BASE_TRY(index_copy(copy, &source->indexes[i], target));
     for (size_t i = 0; i < target->n_indexes; i++) {

@@ -161,8 +161,6 @@ static CH_WAITS int gql_run(struct cli *cli, const struct cli_args *args)
     struct base_status status = cli_has(args, "--explain") ? explain(&db, text)
                                 : cli_gql_aggregates(text) ? aggregate(&db, text)
                                                            : query(&db, text);
-    if (db.ad_hoc && status.code == BASE_UNIMPLEMENTED)
-        status = base_status_wrap(status, "--without-index needs a cluster newer than 1.2.0");
     return cli_db_close(&db, status);
 }
 

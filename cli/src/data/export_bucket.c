@@ -1,4 +1,5 @@
 /* export_bucket.c: strata export-bucket: the place in S3 that gs:// means to the queryservers. */
+#include "chassis/version.h"
 #include "common/cli.h"
 #include "strata/queryapi/v1/exports.pb-c.h"
 #include "queryapi/transfer.h"
@@ -10,14 +11,9 @@ static CH_WAITS struct base_status bucket_set(struct cli *cli, const char *name,
 {
     struct ch_s3_access access;
     export_bucket bucket = STRATA__QUERYAPI__V1__EXPORT_BUCKET__INIT;
-    struct cli_record record;
     struct ch_s3 *s3;
 
-    BASE_TRY(cli_record_read(cli, &record));
-    if (record.level < 4)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "this needs feature level 4; run `strata upgrade finish` first");
-    BASE_TRY(ch_s3_access_for_cluster(cli->env, record.level, &cli->arena, &access));
+    BASE_TRY(ch_s3_access_for_cluster(cli->env, ch_cell_level(cli->env), &cli->arena, &access));
     BASE_TRY(ch_s3_open(cli->env, url, access, &s3));
     const char *probe = base_arena_printf(&cli->arena, "%s/strata-write-test", url);
     struct base_status status = ch_s3_put(s3, probe, BASE_BYTES_EMPTY);

@@ -20,14 +20,7 @@ static CH_WAITS struct base_status records_find(struct cli *cli,
         &strata__chassis__v1__audit__service.methods[STRATA__CHASSIS__V1__AUDIT__LIST];
 
     do {
-        struct base_status status = cli_master_call(cli, list, request, CLI_CALL_MS, &found->last);
-
-        if (status.code == BASE_UNIMPLEMENTED) {
-            base_status_free(&status);
-            return base_status_make(BASE_FAILED_PRECONDITION,
-                                    "the cluster's version has no audit log; upgrade it first");
-        }
-        BASE_TRY(status);
+        BASE_TRY(cli_master_call(cli, list, request, CLI_CALL_MS, &found->last));
         for (size_t i = 0; i < found->last->n_records; i++) {
             found->records =
                 base_arena_grow(&cli->arena, found->records, found->count, sizeof(audit_record *));

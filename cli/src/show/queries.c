@@ -95,9 +95,6 @@ static void absences_print(struct cli *cli, const queries_reply *reply, FILE *ou
     for (size_t i = 0; i < reply->n_silent; i++)
         fprintf(out, "%s did not answer, so its calls are missing.\n",
                 cli_str(cli, reply->silent[i]));
-    for (size_t i = 0; i < reply->n_outdated; i++)
-        fprintf(out, "%s runs a version without query statistics, so its calls are missing.\n",
-                cli_str(cli, reply->outdated[i]));
 }
 
 static void coverage_print(struct cli *cli, const queries_reply *reply)

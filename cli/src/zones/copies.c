@@ -29,7 +29,7 @@ static CH_WAITS struct copies copies_ask(struct cli *cli)
     return copies;
 }
 
-/* Whether a txserver of the zone says what it knows of the zones. One of version 1.1.0 does not. */
+/* Whether a txserver of the zone says what it knows of the zones. */
 static bool answers(const struct copies *copies, const char *zone)
 {
     for (size_t i = 0; i < copies->count; i++)
@@ -55,7 +55,7 @@ static const char *obstacle(struct cli *cli, const struct copies *copies, const 
             return NULL;
         text = base_arena_printf(
             &cli->arena, "%s%s%s %s", text, *text ? "; " : "", other->name,
-            complete ? "does not answer, or needs an upgrade"
+            complete ? "does not answer"
                      : base_arena_printf(&cli->arena, "%s (%s)",
                                          other->copying ? "is still copying"
                                                         : "is not known in all shards",
@@ -63,8 +63,7 @@ static const char *obstacle(struct cli *cli, const struct copies *copies, const 
     }
     if (*text)
         return text;
-    return zones->count ? "no other zone has data"
-                        : "the txservers do not answer, or need an upgrade";
+    return zones->count ? "no other zone has data" : "the txservers do not answer";
 }
 
 void cli_copies_print(struct cli *cli)

@@ -1,6 +1,6 @@
 /* plan.c: changes a zone's plan of shards (txlayer/plan.h), and waits until the txservers have
- * followed it. A task runs before the plan names it, and until no group does. From feature
- * level 6 the txservers see to that themselves, and the command only states the number. */
+ * followed it. A task runs before the plan names it, and until no group does. Txservers that
+ * can choose their tasks (chassis/chosen.h) see to that, and the command only states the number. */
 #include "txlayer/plan.h"
 
 #include <stdlib.h>
@@ -84,13 +84,7 @@ static CH_WAITS struct base_status leaders_await(struct change *change)
 
 static CH_WAITS struct base_status change_begin(struct cli *cli, struct change *change)
 {
-    struct cli_record record;
-
     BASE_TRY(plan_read(cli, change));
-    BASE_TRY(cli_record_read(cli, &record));
-    if (record.level < 2)
-        return base_status_make(BASE_FAILED_PRECONDITION,
-                                "this needs feature level 2; strata upgrade finish raises it");
     BASE_TRY(cli_job_get(cli, "txserver", &change->job));
     BASE_TRY(leaders_await(change));
     if (change->shards < change->plan.shards)
@@ -360,8 +354,8 @@ static CH_WAITS struct base_status founder_check(struct cli *cli)
     count = cli_txservers_ask(cli, &all);
     for (size_t i = 0; i < count; i++)
         if (!all[i].told)
-            return base_status_make(BASE_FAILED_PRECONDITION, "%s %s", all[i].task.target + 1,
-                                    all[i].silent ? "does not answer" : "needs an upgrade");
+            return base_status_make(BASE_FAILED_PRECONDITION, "%s does not answer",
+                                    all[i].task.target + 1);
     return BASE_STATUS_OK;
 }
 

@@ -8,7 +8,7 @@
 #include "shards.h"
 #include "txlayer/plan.h"
 
-enum { ASK_MS = 1000, OLD_SHARDS_MAX = 64 };
+enum { ASK_MS = 1000 };
 
 struct finding {
     struct cli *cli;
@@ -96,22 +96,18 @@ static CH_WAITS size_t groups_ask(struct cli *cli, const struct cli_txserver *se
         if (servers[i].told && servers[i].told->shards > known &&
             servers[i].told->shards <= TXN_PLAN_SHARDS_MAX)
             known = servers[i].told->shards;
-    size_t most = known ? known : OLD_SHARDS_MAX;
-
-    *shards = BASE_NEW_ARRAY(&cli->arena, struct cli_group, most);
-    for (size_t index = 0; index < most; index++) {
+    *shards = BASE_NEW_ARRAY(&cli->arena, struct cli_group, known);
+    for (size_t index = 0; index < known; index++) {
         struct cli_group *shard = &(*shards)[index];
 
         shard->name = base_arena_printf(&cli->arena, "shard-%zu", index);
         for (size_t i = 0; i < server_count; i++)
             candidate_add(shard, index, &servers[i]);
         cli_group_ask(cli, shard);
-        if (!shard->told && !known)
-            return index; /* 0.2.0 tells no number, but each of its servers has all shards */
         if (!shard->told)
             shard->told = &nothing;
     }
-    return most;
+    return known;
 }
 
 size_t cli_shards_ask(struct cli *cli, struct cli_group **shards)
@@ -219,7 +215,7 @@ static const char *others_text(struct cli *cli, const struct cli_group *shard,
 
 struct load {
     uint64_t commits, reads; /* a second, of all members */
-    bool known;              /* the leader reports load, which one of 1.3.0 does not */
+    bool known;              /* the leader has answered */
 };
 
 static void load_add(struct load *loads, size_t count, const struct cli_txserver *server)
@@ -232,7 +228,6 @@ static void load_add(struct load *loads, size_t count, const struct cli_txserver
         loads[kept->shard].commits += kept->commits;
         loads[kept->shard].reads += kept->reads;
         loads[kept->shard].known |=
-            server->told->busy > 0 &&
             base_bytes_eq_str(ch_bytes_of(kept->leader), server->task.target);
     }
 }

@@ -8,7 +8,6 @@
 #include <libgen.h>
 #include <string.h>
 
-#include "chassis/chosen.h"
 #include "chassis/naming.h"
 #include "chassis/rotation.h"
 #include "chassis/zones.h"
@@ -21,7 +20,6 @@ struct zone {
     const char *first; /* of its system; for a new zone, that of --zone-of */
     struct base_bytes authority;
     struct ch_roster roster;
-    struct cli_record record;
     struct base_bytes shards; /* the value of TXN_FIRST_SHARDS_NAME */
 };
 
@@ -65,9 +63,8 @@ static CH_WAITS struct base_status zone_ask(struct cli *cli, const char *context
     zone->name = cli->cell.cell;
     zone->first = count > 0 ? zones[0].name : zone->name;
     zone->roster = cli->cell.roster;
-    BASE_TRY(cli_name_get(cli, base_arena_printf(&cli->arena, TXN_FIRST_SHARDS_NAME, zone->name),
-                          &zone->shards));
-    return cli_record_read(cli, &zone->record);
+    return cli_name_get(cli, base_arena_printf(&cli->arena, TXN_FIRST_SHARDS_NAME, zone->name),
+                        &zone->shards);
 }
 
 /* Makes the present cell trust another zone. */
@@ -149,32 +146,6 @@ static CH_WAITS struct base_status same_check(struct cli *cli, const struct zone
                             cli->cell.cell, other->name, other->name);
 }
 
-/* Once all zones have had level 6, the shards' logs and plans may be such that only it reads them.
- * A zone that the first one trusts already has held that back. */
-static CH_WAITS struct base_status levels_check(struct cli *cli, const struct zone *zones,
-                                                int count, const struct zone *first)
-{
-    const struct zone *ahead = NULL;
-    struct base_bytes known;
-
-    for (int i = 0; i < count; i++)
-        if (zones[i].record.level >= CH_CHOSEN_LEVEL)
-            ahead = &zones[i];
-    for (int i = 0; ahead && i < count; i++) {
-        if (&zones[i] == first || zones[i].record.level >= CH_CHOSEN_LEVEL)
-            continue;
-        BASE_TRY(cli_cell_enter(cli, first->dir));
-        BASE_TRY(cli_name_get(cli, authority_path(cli, zones[i].name), &known));
-        if (known.len == 0)
-            return base_status_make(BASE_FAILED_PRECONDITION,
-                                    "the new zone %s has feature level %u, but %s has %u; run "
-                                    "strata upgrade and strata upgrade finish in %s first",
-                                    zones[i].name, zones[i].record.level, ahead->name,
-                                    ahead->record.level, zones[i].name);
-    }
-    return BASE_STATUS_OK;
-}
-
 /* A zone that version 1.4.0 has created neither has a number of shards nor asks for one. Its
  * txservers would take the usual number, and look for each database in the wrong shard. */
 static struct base_status shards_check(struct cli *cli, const struct zone *zone,
@@ -199,7 +170,6 @@ struct base_status cli_zones_connect(struct cli *cli, int count, char **contexts
     for (int i = 0; i < count; i++)
         BASE_TRY(system_check(zones, count, &zones[i]));
     BASE_TRY(first_find(zones, count, &first));
-    BASE_TRY(levels_check(cli, zones, count, first));
     for (int i = 0; i < count; i++)
         BASE_TRY(shards_check(cli, &zones[i], first));
     for (int i = 0; i < count; i++) {

@@ -88,16 +88,11 @@ struct base_status console_list_views(struct console_cell *cell,
     TAB_PB(ListViewStatesRequest) all = STRATA__TABLET__V1__LIST_VIEW_STATES_REQUEST__INIT;
     TAB_PB(ListViewStatesReply) * states;
     const char *servers = base_arena_printf(arena, "/%s/tabletserver", cell->name);
-    struct base_status status = console_call(cell, servers, LIST_VIEW_STATES, &all,
-                                             CONSOLE_PROCESS_PATIENCE, arena, &states);
     CONSOLE_PB(ListViewsReply) *list = *reply =
         CONSOLE_NEW(arena, ListViewsReply, list_views_reply);
 
-    if (status.code == BASE_UNIMPLEMENTED) { /* a cluster with so old a server has no views */
-        base_status_free(&status);
-        return BASE_STATUS_OK;
-    }
-    BASE_TRY(status);
+    BASE_TRY(console_call(cell, servers, LIST_VIEW_STATES, &all, CONSOLE_PROCESS_PATIENCE, arena,
+                          &states));
     list->views = BASE_NEW_ARRAY(arena, CONSOLE_PB(View) *, states->n_views);
     for (size_t i = 0; i < states->n_views; i++)
         list->views[list->n_views++] = view_of(states->views[i], arena);

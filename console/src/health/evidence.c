@@ -139,7 +139,7 @@ struct shards {
     struct console_census servers;
     Strata__Txlayer__V1__ListShardsReply **lists; /* of each server; NULL: it may keep any shard */
     struct console__group *groups;
-    uint32_t next, count; /* count 0: not known, because version 0.2.0 does not tell it */
+    uint32_t next, count;
     ch_time end;
 };
 
@@ -159,8 +159,7 @@ static void shards_run(void *arg)
     struct console_census members = { .processes = BASE_NEW_ARRAY(q->arena, struct console_process,
                                                                   shards->servers.count) };
 
-    while (shards->next < (shards->count ? shards->count : SHARDS_MAX) &&
-           ch_now(q->cell->env) < shards->end) {
+    while (shards->next < shards->count && ch_now(q->cell->env) < shards->end) {
         uint32_t shard = shards->next++;
 
         members.count = 0;
@@ -169,8 +168,6 @@ static void shards_run(void *arg)
                 members.processes[members.count++] = shards->servers.processes[i];
         shards->groups[shard] =
             group_ask(q, &members, base_arena_printf(q->arena, "shard-%u", shard));
-        if (!shards->count && !shards->groups[shard].voters)
-            return;
     }
 }
 
@@ -192,7 +189,7 @@ static CH_WAITS void shards_ask(struct inquiry *q)
         zones[i] = q->cell->name;
     q->seen.zones = console_zones_sum(shards.lists, zones, shards.servers.count, q->arena);
     shards.end = ch_in(q->cell->env, CONSOLE_PROCESS_PATIENCE);
-    ch_gather_many("ask shards", shards.count ? SHARDS_AT_ONCE : 1, shards_run, &shards);
+    ch_gather_many("ask shards", SHARDS_AT_ONCE, shards_run, &shards);
     for (size_t i = 0; i < shards.servers.count; i++)
         absent |= shards.lists[i] && shards.lists[i]->servers > shards.servers.count;
     /* If all txservers of the plan answer, a shard without members is only being founded. */

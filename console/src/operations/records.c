@@ -1,12 +1,10 @@
 /* records.c: long work on databases, from the records of queryapi/operations.h (see
  * console/operations.h). */
-#include <stdlib.h>
 #include <sys/param.h>
 
-#include "chassis/version.h"
 #include "console/operations.h"
 
-enum { LIMIT_DEFAULT = 200, RECORDS_LEVEL = 5, CANCEL_S = 15 };
+enum { LIMIT_DEFAULT = 200, CANCEL_S = 15 };
 
 static struct qry_cluster cluster_open(struct console_cell *cell, struct base_arena *arena)
 {
@@ -49,14 +47,8 @@ struct base_status console_list_operations(struct console_cell *cell,
 {
     CONSOLE_PB(OperationList) *list = *reply = CONSOLE_NEW(arena, OperationList, operation_list);
     size_t limit = request->limit ? MIN(request->limit, CONSOLE_OPERATIONS_MAX) : LIMIT_DEFAULT;
-    struct ch_name_entry level;
 
-    BASE_TRY(
-        console_name_get(cell, base_arena_printf(arena, CH_LEVEL_NAME, cell->name), arena, &level));
     list->now_us = ch_wall_us(cell->env);
-    if (strtol(base_bytes_cstr(arena, level.value), NULL, 10) < RECORDS_LEVEL)
-        list->incomplete = ch_data_str("below feature level 5, commands and scheduled backups keep "
-                                       "no records. Only the API's operations are listed");
     if (lacks_txservers(cell, arena)) {
         list->incomplete = ch_data_str("a cluster without txservers keeps no records");
         return BASE_STATUS_OK;

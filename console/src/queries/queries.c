@@ -80,15 +80,10 @@ static void absence_note(struct inquiry *q, const struct server *server, bool is
 {
     const char *name = base_arena_printf(
         q->arena, "%.*s/%" PRIu32, BASE_FMT(ch_bytes_of(server->task->job)), server->task->index);
-    bool outdated = server->code == BASE_UNIMPLEMENTED;
 
-    if (outdated)
-        text_add(q, &q->reply->outdated, &q->reply->n_outdated, name);
-    else
-        text_add(q, &q->reply->silent, &q->reply->n_silent, name);
+    text_add(q, &q->reply->silent, &q->reply->n_silent, name);
     if (is_queryserver)
-        CAVEAT(q, "%s %s, so the indexes that it has used are not known.", name,
-               outdated ? "runs a version without query statistics" : "did not answer");
+        CAVEAT(q, "%s did not answer, so the indexes that it has used are not known.", name);
 }
 
 static CH_WAITS void servers_ask(struct inquiry *q)

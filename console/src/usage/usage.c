@@ -138,12 +138,7 @@ struct base_status console_get_usage(struct console_cell *cell,
     BASE_TRY(console_prices_text(cell, arena, &text));
     BASE_TRY(
         base_status_wrap(console_prices_parse(text, arena, &list), "the cluster's price list"));
-    struct base_status status = ledger_read(cell, &read, arena, &ledger);
-    if (base_failed(status))
-        return base_status_wrap(status, "%s",
-                                status.code == BASE_UNIMPLEMENTED
-                                    ? "the cluster's version does not record usage"
-                                    : "read the usage");
+    BASE_TRY(base_status_wrap(ledger_read(cell, &read, arena, &ledger), "read the usage"));
     reply->currency = list->currency;
     reply->prices = list->prices;
     reply->n_prices = list->n_prices;

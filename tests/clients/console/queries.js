@@ -92,10 +92,10 @@ script(async () => {
   });
 
   await check('the page says what its numbers lack', () => withReplies('ListQueries', reply => Object.assign(reply, {
-    silent: ['queryserver/1'], outdated: ['tabletserver/2'], shapeCount: 1234, evicted: { calls: 7, totalNs: 2e9 }, unusedCaveats: ['other zones serve it too.'],
+    silent: ['queryserver/1'], shapeCount: 1234, evicted: { calls: 7, totalNs: 2e9 }, unusedCaveats: ['other zones serve it too.'],
   }), async tab => {
     await visit(tab, '/queries');
-    for (const text of ['no answer from queryserver/1', 'tabletserver/2 must be upgraded', 'of 1,234 shapes', '7 calls and 2 s', 'Other zones serve it too.'])
+    for (const text of ['no answer from queryserver/1', 'of 1,234 shapes', '7 calls and 2 s', 'Other zones serve it too.'])
       await tab.getByText(text).waitFor();
   }));
   await close();

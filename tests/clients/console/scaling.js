@@ -7,8 +7,8 @@ const MARKUP = '<img src=x onerror=alert(1)>';
 const task = i => `txserver/${i % 128}`;
 const LARGEST = {
   state: `paused, because machine ${MARKUP} is unreachable`,
-  // The first txserver is of 1.3.0.
-  txservers: range(128).map(i => ({ process: task(i), machine: `m${i + 1}`, leads: 8, keeps: 24, ...i && { busy: i / 200, starved: 0.1, commits: 8 * i, reads: 480 } })),
+  // The first txserver does not answer.
+  txservers: range(128).map(i => ({ process: task(i), machine: `m${i + 1}`, leads: 8, keeps: 24, busy: i / 200, starved: 0.1, commits: 8 * i, reads: 480 })).slice(1),
   shards: range(1024).map(i => ({ name: `shard-${i}`, leader: task(i), wantsShard: i === 1023, ...i % 128 && { commits: i, reads: 60 },
     members: range(3).map(k => ({ process: task(i + k), ...i % 128 && { reads: 20 } })) })),
 };

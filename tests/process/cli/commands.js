@@ -90,7 +90,7 @@ function cluster() {
   has(json('admin list').administrators[0], { readOnly: false });
   has(json('ca').authorities[0], { signs: true });
   has(json('scaling'), { on: true });
-  assert(json('upgrade status').processes.find((one) => one.process === 'clustermaster').level >= 6);
+  assert(json('upgrade status').processes.find((one) => one.process === 'clustermaster').level >= 8);
   assert.equal(`strata ${json('version').version}\n`, run('version').stdout);
   assert(json('locks').locks.every((lock) => lock.epoch > 0));
   assert(Array.isArray(json('zones').zones));

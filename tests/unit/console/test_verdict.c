@@ -231,7 +231,8 @@ Test(verdict, a_zone_copies_until_the_newest_member_of_each_shard_says_that_it_i
     Strata__Txlayer__V1__ListShardsReply *lists[] = {
         PARSE(txlayer__v1__list_shards_reply, list, 7, 0, 0, "true"), NULL, /* it does not answer */
         PARSE(txlayer__v1__list_shards_reply, list, 9, 40, 3 << 19, "false"),
-        PARSE(txlayer__v1__list_shards_reply, "{'shards':2,'kept':[{},{'shard':1}]}"), /* 1.1.0 */
+        PARSE(txlayer__v1__list_shards_reply,
+              "{'shards':2,'kept':[{},{'shard':1}]}"), /* no zones */
     };
 
     well_cell(3);
@@ -471,7 +472,7 @@ Test(verdict, the_advice_for_a_txserver_follows_its_work)
 {
     well_cell(3);
     figure(LOOP_CPU, "txserver/0", 0.95e9);
-    shard_load(0, 0); /* 1.3.0 */
+    shard_load(0, 0);
     cr_assert(verdict() && same(LIMIT(cause), "its thread runs 95 % of the time"));
     shard_load(40, 7000);
     SAYS(cause, "reads, above all of shard-1 (7000 reads a second)");

@@ -38,7 +38,6 @@ export type Queries = {
   completeSince?: number;
   evicted?: { calls?: number; totalNs?: number };
   silent?: string[];
-  outdated?: string[];
 };
 
 export const ListQueries: Method<Partial<Place> & { sort?: string; limit: number }, Queries> =

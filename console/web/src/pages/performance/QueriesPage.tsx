@@ -7,14 +7,14 @@ import { ListQueries, type Place, type Queries, type Shape, type Suggestion, typ
 import { clock, count, duration, plural, sentence } from '@/format';
 import { CreateIndexes } from '@/pages/data/NewIndex';
 import { cut } from '@/pages/data/values';
-import { Answer, Caveat, Empty } from '@/parts/Answer';
+import { Answer, Caveat, Empty, Silent } from '@/parts/Answer';
 import { Clock, Figure, Plain } from '@/parts/Figure';
 import { Command, Tag } from '@/parts/marks';
 import { Columns, Panel } from '@/parts/Page';
 import { type Column, numbers, Rows } from '@/parts/Rows';
 import { DATA_ONLY, useParameters, withQuery } from '@/paths';
 import { PerformancePage } from './PerformancePage';
-import { databaseOf, Gaps, placeName, Plot, shapePath, ShapeText, traceLink } from './shapes';
+import { databaseOf, placeName, Plot, shapePath, ShapeText, traceLink } from './shapes';
 
 const LISTED_MAX = 100;
 const PLOTTED_MAX = 5;
@@ -51,7 +51,7 @@ export function QueriesPage() {
       <Answer to={asked} height={300}>
         {reply => (
           <>
-            <Gaps {...reply} />
+            <Silent names={reply.silent} />
             {reply.shapes && <Largest reply={reply} shapes={reply.shapes.slice(0, PLOTTED_MAX)} />}
             <Shapes reply={reply} sort={sort} onSort={sort => set({ sort })} />
             <Columns>

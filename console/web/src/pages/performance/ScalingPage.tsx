@@ -13,20 +13,15 @@ import { PerformancePage } from './PerformancePage';
 
 const shardsOf = ({ process }: Txserver) => withQuery('/performance/scaling', { find: process });
 
-/** A txserver of 1.3.0 reports no load, whereas even an idle thread has some. */
-const isMeasured = (server: Txserver) => Boolean(server.busy || server.commits || server.reads);
-const load = (field: 'busy' | 'starved' | 'commits' | 'reads') => (server: Txserver) =>
-  isMeasured(server) ? server[field] : null;
-
 const TXSERVER_COLUMNS: Column<Txserver>[] = [
   { head: 'Task', show: server => <ProcessLink name={server.process} /> },
   { head: 'Machine', show: server => <MachineLink name={server.machine} /> },
-  numbers('Thread runs', load('busy'), percent, 'leaf'),
-  numbers('Waits for a core', load('starved'), percent, 'leaf'),
+  numbers('Thread runs', server => server.busy, percent, 'leaf'),
+  numbers('Waits for a core', server => server.starved, percent, 'leaf'),
   numbers('Leader of', server => server.leads, count, shardsOf),
   numbers('Member of', server => server.keeps, count, shardsOf),
-  numbers('Commits', load('commits'), rate, shardsOf),
-  numbers('Reads', load('reads'), rate, shardsOf),
+  numbers('Commits', server => server.commits, rate, shardsOf),
+  numbers('Reads', server => server.reads, rate, shardsOf),
 ];
 
 const DECISION_COLUMNS: Column<Event>[] = [
@@ -124,7 +119,7 @@ function matching(shards: Shard[], text: string) {
 
 function shardColumns(txservers: Txserver[]): Column<Shard>[] {
   const servers = new Map(txservers.map(server => [server.process, server]));
-  const measures = (process = '') => servers.has(process) && isMeasured(servers.get(process)!);
+  const answers = (process = '') => servers.has(process);
   function leaderOf({ leader }: Shard) {
     if (!leader) return <Tag tone="warn">none</Tag>;
     if (!servers.has(leader)) return leader; // it is in another zone, or does not answer
@@ -152,7 +147,7 @@ function shardColumns(txservers: Txserver[]): Column<Shard>[] {
     { head: 'Shard', show: nameOf, plain: 'id' },
     { head: 'Leader', show: leaderOf, plain: 'id' },
     { head: 'Members and their reads', show: membersOf, plain: 'leaf' },
-    numbers('Commits', shard => (measures(shard.leader) ? shard.commits : null), rate, 'leaf'),
-    numbers('Reads', shard => shard.reads ?? (measures(shard.leader) ? 0 : null), rate, 'leaf'),
+    numbers('Commits', shard => (answers(shard.leader) ? shard.commits : null), rate, 'leaf'),
+    numbers('Reads', shard => shard.reads ?? (answers(shard.leader) ? 0 : null), rate, 'leaf'),
   ];
 }

@@ -5,11 +5,11 @@ import { useAsk } from '@/api/client';
 import { ListQueries, type Queries, type Shape } from '@/api/queries';
 import { clock, count, duration } from '@/format';
 import { CreateIndex, Definition } from '@/pages/data/NewIndex';
-import { Answer, Empty } from '@/parts/Answer';
+import { Answer, Empty, Silent } from '@/parts/Answer';
 import { Facts } from '@/parts/marks';
 import { Columns, Page, Panel } from '@/parts/Page';
 import { DATA_ONLY, useParameters } from '@/paths';
-import { databaseOf, Gaps, placeName, Plot, ShapeText, traceLink } from './shapes';
+import { databaseOf, placeName, Plot, ShapeText, traceLink } from './shapes';
 
 const ALL = 2 ** 31;
 
@@ -23,7 +23,7 @@ export function ShapePage({ id }: { id: string }) {
           const shape = reply.shapes?.find(shape => shape.id === id);
           return (
             <>
-              <Gaps {...reply} />
+              <Silent names={reply.silent} />
               {shape ? (
                 <Details reply={reply} shape={shape} />
               ) : (

@@ -3,7 +3,6 @@ import { Link } from 'wouter';
 import type { Database } from '@/api/datastore';
 import type { Place, Queries, Shape } from '@/api/queries';
 import { count, duration, period } from '@/format';
-import { Caveat, Silent } from '@/parts/Answer';
 import { Chart } from '@/parts/Chart';
 import { Panel } from '@/parts/Page';
 import { withQuery } from '@/paths';
@@ -24,14 +23,6 @@ export const ShapeText = ({ text }: { text?: string }) =>
       {text}
     </code>
   );
-
-/** Names the servers whose calls are not counted. */
-export const Gaps = ({ silent, outdated }: Queries) => (
-  <>
-    <Silent names={silent} />
-    <Caveat text={outdated && `Incomplete: ${outdated.join(', ')} must be upgraded to keep query statistics.`} />
-  </>
-);
 
 const STEPS_MIN = 5;
 
