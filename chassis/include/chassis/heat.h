@@ -49,10 +49,5 @@ struct ch_heat_sample {
  * ch_heat_keep or ch_heat_contend. */
 struct ch_heat_sample *ch_heat_list(struct ch_env *env, enum ch_heat_kind kind, ch_time period,
                                     size_t limit, struct base_arena *arena, size_t *count);
-/* A call without `kind`, as programs for 1.2.0 make it, lists the uses. */
-#define ch_heat_list(...) \
-    CH__HEAT_SEVENTH(__VA_ARGS__, ch_heat_list, CH__HEAT_LIST_USES, ch_heat_list)(__VA_ARGS__)
-#define CH__HEAT_SEVENTH(a, b, c, d, e, f, seventh, ...) seventh
-#define CH__HEAT_LIST_USES(env, ...) (ch_heat_list)(env, CH_HEAT_USES, __VA_ARGS__)
 
 #endif

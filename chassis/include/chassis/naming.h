@@ -6,14 +6,14 @@
  * session may hold it as a lock. The clustermaster publishes the tasks' endpoints there, with their
  * health.
  *
- * This client keeps its session alive. When it cannot do so for a lease, the session is LOST, and
- * so is every lock held under it. This side notices first, because it counts the lease from before
- * the last answered keep-alive was sent. A lock's epoch grows with every acquisition: put it into
- * your writes, and let the store refuse older ones.
+ * This client keeps its session alive. When it cannot do so for a lease, no lock of the session is
+ * held any longer. This side notices first, because it counts the lease from before the last
+ * answered keep-alive was sent. A lock's epoch grows with every acquisition: put it into your
+ * writes, and let the store refuse older ones.
  *
- * The masters may only have stalled, and then they end no session. So a holder that can wait takes
- * its lock with a grace period (Chubby 2.8). When the lease lapses, such a lock is IN DOUBT until a
- * master says whether the session lives. */
+ * The masters may only have stalled, and then they end no session. So locks have a grace period
+ * (Chubby 2.8). When the lease lapses, a lock is IN DOUBT until a master says whether the session
+ * lives. A session without a lock is LOST at once. */
 #ifndef CHASSIS_NAMING_H
 #define CHASSIS_NAMING_H
 
@@ -104,7 +104,9 @@ void ch_lock_free(struct ch_lock *lock) CH_WAITS;
 struct base_status ch_lock_break(struct ch_naming *naming, const char *path, bool erase,
                                  ch_time deadline, uint64_t *epoch) CH_WAITS BASE_MUST_CHECK;
 
-/* ---- locks with a grace period ---- */
+/* ---- the grace period ---- */
+/* While a lock is in doubt, ch_lock_held is false, ch_lock_valid_until is the time of the lapse,
+ * and ch_lock_wait_lost goes on waiting. */
 enum { CH_SESSION_GRACE_MS = 45000 };
 enum ch_lock_state {
     /* This process surely holds the lock. */
@@ -115,11 +117,7 @@ enum ch_lock_state {
     /* The session has ended, or no master has answered within the grace period. This is final. */
     CH_LOCK_LOST,
 };
-/* Like ch_lock_acquire, whose locks are never in doubt. While this lock is in doubt, ch_lock_held
- * is false, ch_lock_valid_until is the time of the lapse, and ch_lock_wait_lost goes on waiting. */
-struct base_status ch_lock_acquire_with_grace(struct ch_naming *naming, const char *path,
-                                              struct base_bytes value, ch_time deadline,
-                                              struct ch_lock **lock) CH_WAITS BASE_MUST_CHECK;
+#define ch_lock_acquire_with_grace ch_lock_acquire
 enum ch_lock_state ch_lock_state(const struct ch_lock *lock);
 /* Waits only while the lock is in doubt. CH_OK: it is held now. CH_CLOSED: it is lost. */
 enum ch_outcome ch_lock_wait_held(struct ch_lock *lock, ch_time deadline) CH_WAITS BASE_MUST_CHECK;

@@ -72,10 +72,8 @@ void ch__session_close(struct ch_naming *naming) CH_WAITS;
 /* ---- naming_lock.c ---- */
 /* Marks every lock held under the session as lost, and wakes its waiters. */
 void ch__locks_lost(struct ch_naming *naming, uint64_t session);
-/* Marks the locks without a grace period as lost, and gives them back if the session lives on.
- * False: the session has to be given up, because no lock would be left in doubt, or because one
- * could not be given back. */
-bool ch__locks_lapsed(struct ch_naming *naming) BASE_MUST_CHECK;
+/* Whether the session has a lock that is held or in doubt. */
+bool ch__locks_any(const struct ch_naming *naming);
 /* Asks the master whether the session still has a lock that is in doubt. NOT_FOUND: it has not. */
 struct base_status ch__locks_confirm(struct ch_naming *naming, uint32_t attempt_ms,
                                      ch_time deadline) CH_WAITS BASE_MUST_CHECK;

@@ -1,8 +1,7 @@
 /* naming_lock.c: locks (see naming.h).
  *
  * 1. A lock is held while the session that it was granted under is the current one and surely
- *    lives. While that session is in doubt, so is a lock with a grace period, and any other is
- *    lost. Once lost, a lock is never held again.
+ *    lives. While that session is in doubt, so is the lock. Once lost, a lock is never held again.
  * 2. In one naming client a path has at most one lock that is being acquired, held, released or
  *    undone. The server takes the session as the owner, and would give a second acquirer the same
  *    epoch.
@@ -28,7 +27,6 @@ struct ch_lock {
     struct ch_cond changed;
     struct ch_done released; /* or tried once */
     bool forgotten;          /* the farewell's fiber frees it */
-    bool has_grace;          /* it is in doubt, and not lost, when the lease lapses */
 };
 
 static struct ch_lock *lock_new(struct ch_naming *naming, const char *path, struct base_bytes value)
@@ -259,59 +257,25 @@ struct base_status ch_lock_acquire(struct ch_naming *naming, const char *path,
     return BASE_STATUS_OK;
 }
 
-struct base_status ch_lock_acquire_with_grace(struct ch_naming *naming, const char *path,
-                                              struct base_bytes value, ch_time deadline,
-                                              struct ch_lock **out)
-{
-    BASE_TRY(ch_lock_acquire(naming, path, value, deadline, out));
-    (*out)->has_grace = true;
-    return BASE_STATUS_OK;
-}
-
 /* ---- a session whose lease has lapsed ---- */
 
-static struct ch_lock *first_with_grace(const struct ch_naming *naming)
+static struct ch_lock *first_held(const struct ch_naming *naming)
 {
     struct ch_lock *lock = naming->locks;
-    while (lock && !(lock->state == HELD && lock->has_grace))
+    while (lock && lock->state != HELD)
         lock = lock->next;
     return lock;
 }
 
-/* The owner may keep a lost lock for as long as it likes, so a copy is given back. */
-static bool give_back_copy(const struct ch_lock *lock)
+bool ch__locks_any(const struct ch_naming *naming)
 {
-    struct ch_lock *copy = lock_new(lock->naming, lock->path, BASE_BYTES_EMPTY);
-    copy->session = lock->session;
-    copy->epoch = lock->epoch;
-    copy->state = ENDING;
-    copy->forgotten = true;
-    if (base_status_drop(ch_gate_spawn(&lock->naming->farewells, "naming release", farewell_fiber,
-                                       copy)) == BASE_OK)
-        return true;
-    lock_destroy(copy);
-    return false;
-}
-
-bool ch__locks_lapsed(struct ch_naming *naming)
-{
-    if (!first_with_grace(naming))
-        return false;
-    for (struct ch_lock *lock = naming->locks; lock; lock = lock->next) {
-        if (lock->state != HELD || lock->has_grace)
-            continue;
-        if (!give_back_copy(lock))
-            return false;
-        lock->state = LOST;
-        ch_cond_broadcast(&lock->changed);
-    }
-    return true;
+    return first_held(naming) != NULL;
 }
 
 struct base_status ch__locks_confirm(struct ch_naming *naming, uint32_t attempt_ms,
                                      ch_time deadline)
 {
-    const struct ch_lock *lock = first_with_grace(naming);
+    const struct ch_lock *lock = first_held(naming);
     if (!lock)
         return base_status_make(BASE_NOT_FOUND, "no keep-alive was answered within its lease");
     char *path = base_strdup(lock->path); /* its owner may free the lock during the wait */
@@ -352,8 +316,7 @@ enum ch_lock_state ch_lock_state(const struct ch_lock *lock)
 {
     if (ch_lock_held(lock))
         return CH_LOCK_HELD;
-    bool in_doubt =
-        lock->state == HELD && lock->has_grace && ch_now(lock->naming->env) < grace_end(lock);
+    bool in_doubt = lock->state == HELD && ch_now(lock->naming->env) < grace_end(lock);
     return in_doubt ? CH_LOCK_IN_DOUBT : CH_LOCK_LOST;
 }
 

@@ -3,9 +3,9 @@
  * 1. The session surely lives until session_until: the time when the last answered OpenSession or
  *    KeepAlive was SENT, plus the lease, less a margin for clocks that run apart. The server counts
  *    from a later moment, so this side always gives it up first.
- * 2. After session_until it is in doubt if it has a lock with a grace period. Otherwise it is given
- *    up, as it is when the master has ended it or the grace period is over. A session that was
- *    given up stays so, even if an answer comes later: a caller may have seen it lost.
+ * 2. After session_until it is in doubt if it has a lock. Otherwise it is given up, as it is when
+ *    the master has ended it or the grace period is over. A session that was given up stays so,
+ *    even if an answer comes later: a caller may have seen it lost.
  * 3. At most one is open. It is opened when first needed, and anew when needed after a loss. Its
  *    ephemeral nodes and locks are gone with it: owners of locks are told, owners of nodes must
  *    look.
@@ -60,7 +60,7 @@ static void lapse_check(struct ch_naming *naming)
 {
     if (naming->session == 0 || ch__session_sure(naming))
         return;
-    if (!ch__locks_lapsed(naming)) {
+    if (!ch__locks_any(naming)) {
         session_lose(naming, "no keep-alive was answered within its lease");
     } else if (ch_now(naming->env) >= grace_end(naming)) {
         session_lose(naming, "no keep-alive was answered within its grace period");

@@ -40,10 +40,7 @@ static int client_main(struct ch_env *env, void *arg)
         snprintf(value, sizeof(value), "client %zu", self);
         ch_time deadline = ch_in(env, 3 * CH_S);
         /* A lock that comes back from doubt must exclude the others just as strictly. */
-        status = self % 2
-                     ? ch_lock_acquire_with_grace(naming, "/sim/lock", base_bytes_str(value),
-                                                  deadline, &lock)
-                     : ch_lock_acquire(naming, "/sim/lock", base_bytes_str(value), deadline, &lock);
+        status = ch_lock_acquire(naming, "/sim/lock", base_bytes_str(value), deadline, &lock);
         if (base_failed(status)) {
             base_status_free(&status);
             if (ch_sleep_until(env, ch_in(env, 50 * CH_MS)) != CH_TIMEOUT)

@@ -1,4 +1,4 @@
-/* A lock with a grace period outlasts a stall of the masters, and is never taken for held while
+/* A lock outlasts a stall of the masters, and is never taken for held while
  * another process may have it. Its server keeps no caller from going elsewhere. */
 #include "../rpc/rpc_echo.h"
 #include "chassis/rpc_lock.h"
@@ -42,27 +42,25 @@ static void outlast(void *arg)
     CH_FIBER_ENTRY();
     struct ch_env *env = arg;
     struct ch_naming *naming = ch_naming_new(env, masters);
-    struct ch_lock *lock = take(naming, "/l"), *freed = take(naming, "/freed"), *plain, *again;
-    OK(ch_lock_acquire(naming, "/plain", BASE_BYTES_LIT("a"), ch_in(env, CH_S), &plain));
+    struct ch_lock *lock = take(naming, "/l"), *freed = take(naming, "/freed");
     stall_until_in_doubt(lock);
-    cr_assert_eq(ch_lock_state(plain), CH_LOCK_LOST);
+    uint64_t freed_epoch = ch_lock_epoch(freed);
     ch_lock_free(freed);
     cr_assert_eq(ch_lock_wait_lost(lock, ch_in(env, 20 * CH_S)), CH_TIMEOUT);
     stall(false);
     cr_assert_eq(ch_lock_wait_held(lock, ch_in(env, LEASE)), CH_OK);
     cr_assert_eq(ch_lock_epoch(lock), names_double_lock(names, "/l", &(const char *){ NULL }));
     cr_assert_eq(ch_lock_wait_lapsed(lock, ch_in(env, 2 * LEASE)), CH_TIMEOUT);
-    /* The session lives on, so it must not sit on the locks that nobody holds any more. */
-    cr_assert(!ch_lock_held(plain) && !is_locked("/plain") && !is_locked("/freed"));
-    again = take(naming, "/plain");
-    cr_assert_gt(ch_lock_epoch(again), ch_lock_epoch(plain));
-    ch_lock_free(plain);
+    /* The session lives on, so it must not sit on a lock that nobody holds any more. */
+    cr_assert_not(is_locked("/freed"));
+    struct ch_lock *again = take(naming, "/freed");
+    cr_assert_gt(ch_lock_epoch(again), freed_epoch);
     ch_lock_free(again);
     ch_lock_free(lock);
     ch_naming_free(naming);
 }
 
-Test(grace, only_a_lock_with_a_grace_period_outlasts_a_stall)
+Test(grace, a_lock_outlasts_a_stall)
 {
     run(outlast);
 }

@@ -95,7 +95,7 @@ static int rare_contention(struct ch_env *env, void *arg)
         ch_heat_list(env, CH_HEAT_CONTENTION, CH_S, 10, &arena, &count);
     cr_assert(count == 1 && base_bytes_eq_str(all->key, "rare") && !all->cut);
     cr_assert(all->weight == 1 && all->waited == 7 * CH_MS && all->aborted);
-    all = ch_heat_list(env, CH_S, 10, &arena, &count); /* the form of 1.2.0 */
+    all = ch_heat_list(env, CH_HEAT_USES, CH_S, 10, &arena, &count);
     cr_assert(count > 0 && base_bytes_eq_str(all->key, "other"));
     base_arena_free(&arena);
     return 0;

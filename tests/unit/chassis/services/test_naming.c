@@ -204,8 +204,9 @@ static void lose(void *arg)
         ch_sim_pause(nodes[i], true);
     ch_time paused = ch_now(env), until = ch_lock_valid_until(lock);
     cr_assert_leq(until, paused + CH_SESSION_LEASE_MS * CH_MS);
-    cr_assert_eq(ch_lock_wait_lost(lock, ch_in(env, 60 * CH_S)), CH_CLOSED);
+    cr_assert_eq(ch_lock_wait_lapsed(lock, ch_in(env, 60 * CH_S)), CH_CLOSED);
     cr_assert(!ch_lock_held(lock) && ch_now(env) >= until && ch_now(env) <= until + CH_MS);
+    cr_assert_eq(ch_lock_wait_lost(lock, ch_in(env, 60 * CH_S)), CH_CLOSED);
     for (int i = 0; i < MEMBERS; i++)
         ch_sim_pause(nodes[i], false);
     /* The master finds the lease over only now, and not before this side did. */
