@@ -117,7 +117,6 @@ enum ch_lock_state {
     /* The session has ended, or no master has answered within the grace period. This is final. */
     CH_LOCK_LOST,
 };
-#define ch_lock_acquire_with_grace ch_lock_acquire
 enum ch_lock_state ch_lock_state(const struct ch_lock *lock);
 /* Waits only while the lock is in doubt. CH_OK: it is held now. CH_CLOSED: it is lost. */
 enum ch_outcome ch_lock_wait_held(struct ch_lock *lock, ch_time deadline) CH_WAITS BASE_MUST_CHECK;

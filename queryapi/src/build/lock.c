@@ -22,8 +22,8 @@ struct base_status qry_build_lock(struct qry_request *request, struct ch_lock **
         return BASE_STATUS_OK;
     snprintf(path, sizeof(path), LOCKS_NAME "/%016" PRIx64, server->cell,
              base_hash(request->database, strlen(request->database), 0));
-    return ch_lock_acquire_with_grace(server->naming, path, base_bytes_str(request->database),
-                                      request->deadline, lock);
+    return ch_lock_acquire(server->naming, path, base_bytes_str(request->database),
+                           request->deadline, lock);
 }
 
 static CH_WAITS struct base_status sweep(struct qry_server *server, struct base_arena *arena)

@@ -22,8 +22,8 @@ static CH_WAITS struct base_status lock_take(struct qry_server *server, const ch
                                              ch_time deadline, struct ch_lock **lock)
 {
     char path[PATH_BYTES];
-    struct base_status status = ch_lock_acquire_with_grace(
-        server->naming, lock_path(server, id, path), base_bytes_str(server->job), deadline, lock);
+    struct base_status status = ch_lock_acquire(server->naming, lock_path(server, id, path),
+                                                base_bytes_str(server->job), deadline, lock);
     if (status.reason != BASE_REASON_DEGRADED)
         return base_status_inner(status);
     base_status_free(&status);

@@ -351,8 +351,8 @@ static CH_WAITS struct base_status take_lock(struct qry_round *round, const stru
         return BASE_STATUS_OK;
     snprintf(path, sizeof(path), "/%s/locks/queryapi/%s/%u", server->cell, work->name,
              (unsigned)(base_hash(database, strlen(database), 0) % LOCKS));
-    struct base_status status = ch_lock_acquire_with_grace(
-        server->naming, path, base_bytes_str(database), ch_in(server->env, LOCK_S * CH_S), lock);
+    struct base_status status = ch_lock_acquire(server->naming, path, base_bytes_str(database),
+                                                ch_in(server->env, LOCK_S * CH_S), lock);
     *busy = status.code == BASE_DEADLINE_EXCEEDED || status.reason == BASE_REASON_DEGRADED;
     if (*busy) {
         ch_info(server->env, "%s in database %s is left to the server that has its lock: %s",

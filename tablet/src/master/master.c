@@ -263,8 +263,8 @@ static void lead(void *arg)
     snprintf(path, sizeof(path), "/%s/locks/tabletmaster", master->cell);
     while (!master->lock && !ch_cancelled()) {
         struct base_status status =
-            ch_lock_acquire_with_grace(master->naming, path, base_bytes_str(master->address),
-                                       ch_in(master->env, 30 * CH_S), &master->lock);
+            ch_lock_acquire(master->naming, path, base_bytes_str(master->address),
+                            ch_in(master->env, 30 * CH_S), &master->lock);
         if (base_failed(status)) {
             master->lock = NULL;
             if (status.code != BASE_DEADLINE_EXCEEDED)

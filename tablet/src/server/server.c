@@ -358,8 +358,8 @@ static CH_WAITS struct base_status take_lock(struct tab_server *server)
 {
     char path[160];
     snprintf(path, sizeof(path), "/%s/locks/tabletserver/%s", server->cell, server->name);
-    BASE_TRY(ch_lock_acquire_with_grace(server->naming, path, base_bytes_str(server->store.address),
-                                        ch_in(server->env, LOCK_TIMEOUT_S * CH_S), &server->lock));
+    BASE_TRY(ch_lock_acquire(server->naming, path, base_bytes_str(server->store.address),
+                             ch_in(server->env, LOCK_TIMEOUT_S * CH_S), &server->lock));
     server->store.lock = server->lock;
     ch_server_require_lock(server->rpc, server->lock);
     tab_metadata_hold(server->store.metadata, server->lock);

@@ -262,8 +262,8 @@ struct base_status txn_hold_new(struct txn_client *client, ch_time deadline, str
     struct base_status status = ch_name_set(hold->naming, hold->path, base_bytes_str(value),
                                             CH_NAME_ANY, true, deadline, NULL);
     if (!base_failed(status))
-        status = ch_lock_acquire_with_grace(hold->naming, hold->path, base_bytes_str(value),
-                                            deadline, &hold->lock);
+        status =
+            ch_lock_acquire(hold->naming, hold->path, base_bytes_str(value), deadline, &hold->lock);
     if (base_failed(status)) {
         free(hold);
         return base_status_wrap(status, "hold old versions");

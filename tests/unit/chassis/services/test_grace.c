@@ -17,8 +17,7 @@ static void stall(bool on)
 static CH_WAITS struct ch_lock *take(struct ch_naming *naming, const char *path)
 {
     struct ch_lock *lock;
-    OK(ch_lock_acquire_with_grace(naming, path, BASE_BYTES_LIT("a"),
-                                  ch_in(ch_fiber_env(), 10 * CH_S), &lock));
+    OK(ch_lock_acquire(naming, path, BASE_BYTES_LIT("a"), ch_in(ch_fiber_env(), 10 * CH_S), &lock));
     return lock;
 }
 
