@@ -6,7 +6,6 @@
 #include "backup/schedule.h"
 #include "backups.h"
 #include "base/units.h"
-#include "chassis/version.h"
 #include "clustermgr/job.h"
 #include "common/level.h"
 #include "console/operations.h"

@@ -466,7 +466,7 @@ static CH_WAITS struct base_status tasks_wait(struct up *up)
 
 /* ---- the command ---- */
 
-/* The end of `cell init`. Until it is through, `strata up` goes on with it. */
+/* The end of `cluster init`. Until it is through, `strata up` goes on with it. */
 static CH_WAITS struct base_status fleet_begin(struct up *up)
 {
     struct cli *cli = up->cli;
@@ -770,7 +770,7 @@ const struct cli_command cli_cluster_commands[] = {
                 CLI_ETCD_FLAGS,
                 { "--etcd-prefix", CLI_TEXT, "NAME",
                   "Keep the keys in etcd below /strata/NAME/. The default is a random name." },
-                START_FLAGS, { "--enforce-indexes", CLI_SWITCH }),
+                START_FLAGS),
       cli_machine_settings_flags },
     { 0 },
 };

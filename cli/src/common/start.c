@@ -334,7 +334,8 @@ struct clu_first_start cli_first_start_of(struct cli *cli, const struct cli_args
         jobs_dir = base_arena_strdup(&cli->arena, whole);
     return (struct clu_first_start){ .is_pending = true,
                                      .shards = (unsigned)cli_number(args, "--shards", 0),
-                                     .enforce_indexes = cli_has(args, "--enforce-indexes"),
+                                     .enforce_indexes = cli_takes(args, "--enforce-indexes") &&
+                                                        cli_has(args, "--enforce-indexes"),
                                      .allow_reset = cli_has(args, "--allow-reset"),
                                      .jobs_dir = jobs_dir };
 }

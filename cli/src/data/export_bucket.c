@@ -1,5 +1,4 @@
 /* export_bucket.c: strata export-bucket: the place in S3 that gs:// means to the queryservers. */
-#include "chassis/version.h"
 #include "common/cli.h"
 #include "strata/queryapi/v1/exports.pb-c.h"
 #include "queryapi/transfer.h"
@@ -13,7 +12,7 @@ static CH_WAITS struct base_status bucket_set(struct cli *cli, const char *name,
     export_bucket bucket = STRATA__QUERYAPI__V1__EXPORT_BUCKET__INIT;
     struct ch_s3 *s3;
 
-    BASE_TRY(ch_s3_access_for_cluster(cli->env, ch_cell_level(cli->env), &cli->arena, &access));
+    BASE_TRY(ch_s3_access_for_cluster(cli->env, &cli->arena, &access));
     BASE_TRY(ch_s3_open(cli->env, url, access, &s3));
     const char *probe = base_arena_printf(&cli->arena, "%s/strata-write-test", url);
     struct base_status status = ch_s3_put(s3, probe, BASE_BYTES_EMPTY);
