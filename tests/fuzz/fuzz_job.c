@@ -18,7 +18,7 @@ static bool parse_job(struct base_bytes text)
     struct clu_resolved_job job = { 0 };
     ProtobufCMessage *again;
     bool accepted = is_accepted(
-        clu_job_resolve(&(struct clu_job_file){ text, "job.yaml", true }, &context, &arena, &job));
+        clu_job_resolve(&(struct clu_job_file){ text, "job.yaml" }, &context, &arena, &job));
     const Strata__Clustermgr__V1__JobSpec *spec = job.spec;
     if (accepted)
         BASE_ASSERT(is_accepted(ch_proto_decode(
