@@ -15,7 +15,7 @@ int cli_upgrade_offline(struct cli *cli, const struct cli_args *args) CH_WAITS;
 /* For `strata up`: upgrades a stopped local cluster, with all its zones, if it is below the floor.
  * It asks first if there is a terminal. */
 struct base_status cli_offline_if_below_floor(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
-/* For `strata emulator`, which holds the lock: upgrades its data unless that has the newest level. */
+/* For `strata emulator`, which holds the lock: brings its data to the newest level. */
 struct base_status cli_offline_for_emulator(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -33,6 +33,7 @@ static CH_WAITS size_t until(int second, uint64_t load)
 {
     CLU_PB(ReportRequest) *report = CLU_NEW(&arena, ReportRequest, report_request);
 
+    report->level = ch_program_level();
     report->machine = CLU_NEW(&arena, Machine, machine);
     report->machine->name = report->machine->address = ch_data_str("m1");
     report->machine->capacity = CLU_NEW(&arena, Resources, resources);

@@ -151,7 +151,7 @@ static void prefixes(void *arg)
     cr_assert_eq(count, 3, "/a, /a/b and /a/b/c; neither /a-b nor /ab");
     cr_assert_str_eq(entries[2].path, "/a/b/c");
     OK(ch_name_list(naming, "/", ch_in(env, CH_S), &arena, &entries, &count));
-    cr_assert_eq(count, 5);
+    cr_assert_eq(count, 6, "these five, and the feature level");
     base_arena_free(&arena);
     ch_naming_free(naming);
 }

@@ -349,6 +349,8 @@ Test(verdict, a_full_disk_is_the_cause_of_what_lacks_space)
     EXPECT(WELL " disk_low");
     trouble(1, "commit log", "No space left", 20);
     trouble(2, "writing new data", "no space: the disks of m1", 1);
+    seen.troubles[1]->troubles[0]->reason = ch_data_str("NO_SPACE");
+    seen.troubles[2]->troubles[0]->reason = ch_data_str("NO_SPACE");
     EXPECT("ill, disk_full: disk_full+3");
 }
 
