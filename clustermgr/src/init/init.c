@@ -369,6 +369,9 @@ static CH_WAITS struct base_status cluster_load(struct clu_init *init)
     if (status.code == BASE_NOT_FOUND)
         return base_status_wrap(status, "there is no cluster in %s", init->dir.path);
     BASE_TRY(status);
+    /* A copy of the cluster's directory may lack the sockets' directory. And if the path is long,
+     * that directory is in /tmp, which a reboot may empty. */
+    BASE_TRY(clu_sockets_make(&init->dir, &init->cluster));
     return clu_dir_is_multi_host(&init->dir) ? clu_private_dir_make(init->dir.env, init->dir.path)
                                              : BASE_STATUS_OK;
 }
