@@ -1,5 +1,5 @@
 // A new cluster gets Bigtable's resources, quotas, prices and usage back from a backup, and no credential. A restore keeps what the
-// cluster has, and counts no usage twice.   With OLD_STRATA, the command of version 1.1.0 also works on the same backups.
+// cluster has, and counts no usage twice.
 const { spawn, spawnSync } = require('child_process');
 const { once } = require('events');
 const fs = require('fs');
@@ -211,17 +211,6 @@ async function main() {
     await drop('events');
     assert.match(restore(name), /materializedViews\/stale was not restored: its query is "SELECT cold/);
     assert.strictEqual(await total(), 3);
-  });
-  if (process.env.OLD_STRATA) await check('version 1.1.0 restores the rows, deletes no chunk in use, and its backups restore', async () => {
-    const old = (...args) => { const { status, stderr } = run(process.env.OLD_STRATA, 'backup', ...args); assert.strictEqual(status, 0, stderr); };
-    old('delete', target, early);
-    await strata('backup', 'verify', target, late);
-    await rebuild();
-    old('restore', target, late);
-    old('create', target);
-    await removeData();
-    assert.strictEqual(restore(), '');
-    assert.match(await strata('get', 'Task/1', '--project', 'blog'), /milk/);
   });
 }
 script(main);

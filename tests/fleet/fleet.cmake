@@ -8,10 +8,9 @@ if(TARGET strata AND TARGET queryserver)
   set(upgrade ${CMAKE_SOURCE_DIR}/tests/clients/upgrade/released --secured ${CMAKE_BINARY_DIR})
   strata_check(fleet_upgrade COMMAND ${upgrade} LABEL client SLOW TIMEOUT 2400)
   strata_check(fleet_upgrade_zones COMMAND env ZONES=1 ${upgrade} LABEL client SLOW TIMEOUT 2400)
-  # Only an upgrade from 1.3.0 has old data that level 6 must backfill, and move to history files.
-  strata_check(fleet_upgrade_level_5 COMMAND ${upgrade} 5406dafb LABEL client SLOW TIMEOUT 2400)
   set_tests_properties(fleet_upgrade fleet_upgrade_zones PROPERTIES FIXTURES_REQUIRED released)
   # A release is built without optimization, so its loaded cluster needs two cores. Another cluster beside it would miss its deadlines.
-  set_tests_properties(fleet_upgrade fleet_upgrade_zones fleet_upgrade_level_5 PROPERTIES PROCESSORS 8)
+  set_tests_properties(fleet_upgrade fleet_upgrade_zones PROPERTIES PROCESSORS 8)
+  strata_check(fleet_formats COMMAND node ${CMAKE_SOURCE_DIR}/tests/clients/formats/secured.js ${CMAKE_BINARY_DIR} LABEL client SLOW TIMEOUT 600)
   strata_check(fleet_read_only COMMAND node ${CMAKE_CURRENT_LIST_DIR}/read_only.js $<TARGET_FILE:strata> LABEL client SLOW TIMEOUT 600) # on loopback
 endif()

@@ -6,6 +6,7 @@
  *   FAIL_CALL     If it is not empty, only calls of this function count.
  *   FAIL_AT       N fails call number N, and N+ also fails all later calls.
  *   FAIL_ERRNO    The error's number. With 0, readdir ends early and reports nothing.
+ *   FAIL_KILLS    If it is not empty, the process is killed before that call instead.
  *   FAIL_NOTE     A file that must not exist. It gets the lines "pid PID", "failed CALL PATH" and,
  *                 unless the process crashes, "exit CODE". */
 #undef _FORTIFY_SOURCE
@@ -14,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -74,6 +76,8 @@ static bool path_fails(const char *call, const char *path)
         return false;
     if (number == first)
         dprintf(note, "failed %s %s\n", call, path);
+    if (*setting("FAIL_KILLS"))
+        kill(affected, SIGKILL);
     errno = error;
     return true;
 }

@@ -7,4 +7,8 @@ if(TARGET strata AND TARGET clustermaster AND NOT STRATA_SANITIZE AND NOT CMAKE_
       COMMAND ${CMAKE_CURRENT_LIST_DIR}/file_errors.sh $<TARGET_FILE:strata> $<TARGET_FILE:failing_files> ${story}
       NEEDS programs failing_files LABEL process TIMEOUT 600 SLOW)
   endforeach()
+  strata_check(client_formats_interrupted
+    COMMAND node ${CMAKE_SOURCE_DIR}/tests/clients/formats/interrupted.js ${CMAKE_BINARY_DIR} $<TARGET_FILE:failing_files>
+    NEEDS failing_files LABEL client TIMEOUT 600 SLOW)
+  set_tests_properties(client_formats_interrupted PROPERTIES RESOURCE_LOCK stored_clusters)
 endif()

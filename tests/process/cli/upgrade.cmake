@@ -14,8 +14,12 @@ if(TARGET strata AND TARGET queryserver)
     NEEDS programs LABEL process WAITS SLOW TIMEOUT 300)
   strata_check(client_upgrade COMMAND ${clients}/run ${CMAKE_BINARY_DIR} upgrade/trials.js
     LABEL client SLOW TIMEOUT 600)
-  strata_check(client_formats COMMAND node ${clients}/formats.js ${CMAKE_BINARY_DIR}
+  strata_check(client_formats COMMAND node ${clients}/formats/clusters.js ${CMAKE_BINARY_DIR}
+    LABEL client SLOW TIMEOUT 1200)
+  strata_check(client_formats_backups COMMAND node ${clients}/formats/backups.js ${CMAKE_BINARY_DIR}
     LABEL client SLOW TIMEOUT 600)
+  # The stored clusters all have the same port for their clustermasters.
+  set_tests_properties(client_formats PROPERTIES RESOURCE_LOCK stored_clusters)
   strata_check(client_upgrade_released COMMAND ${clients}/upgrade/released ${CMAKE_BINARY_DIR}
     LABEL client SLOW TIMEOUT 2400)
   # The tests that upgrade from the release would otherwise hold their slots while it compiles.

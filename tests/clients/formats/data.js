@@ -1,38 +1,29 @@
-// Formats are kept: today's programs open the folder of a cell that a release wrote, and read what that release read. The cell was killed,
-// so it has data in files and snapshots, and later changes only in logs.   node formats.js BUILD [--write]  (tools/archive-cell)
+// data.js: what the archives hold. For each feature it has the code that writes some data, the questions about that data, and the further
+// changes that the data must take. It works on the local cluster of cluster.js.
 process.env.METADATA_SERVER_DETECTION = 'none';
-const { execFile, execFileSync, spawnSync } = require('child_process');
 const fs = require('fs');
-const os = require('os');
-const path = require('path');
 const { isDeepStrictEqual, promisify } = require('util');
 const { Datastore, PropertyFilter } = require('@google-cloud/datastore');
 const { Bigtable } = require('@google-cloud/bigtable');
-const { assert, check, script, until } = require('./check');
+const { assert, until } = require('../check');
+const { attempt, isAtLeast, strata } = require('./cluster');
 
-const built = path.resolve(process.argv[2], 'bin'), released = path.join(__dirname, 'released');
-const run = (program, ...args) => execFileSync(program, args, { encoding: 'utf8' });
-const strata = (...args) => run(`${bin}/strata`, ...args);
 const range = (from, to) => Array.from({ length: to - from }, (_, i) => from + i);
 
-let bin = built, datastore, bank, table;
+const UP = ['up', '--enforce-indexes', '--datastore-port', '0', '--bigtable-port', '0'];
+let datastore, bank, table;
 function up(...flags) {
-  strata('up', '--enforce-indexes', '--datastore-port', '0', '--bigtable-port', '0', ...flags);
+  strata(...UP, ...flags);
   for (const [, name, value] of strata('env').matchAll(/export (\w+_HOST)=(.*)/g)) process.env[name] = value;
   datastore = new Datastore({ projectId: 'kept' });
   bank = new Datastore({ projectId: 'spread' });
   table = new Bigtable({ projectId: 'kept', metricsEnabled: false }).instance('things').table('events');
 }
 
-async function inFolder(work) {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'strata-formats-'));
-  process.env.STRATA_DIR = `${folder}/cell`;
-  try {
-    return await work(folder);
-  } finally {
-    spawnSync(`${bin}/strata`, ['down', '--kill']);
-    fs.rmSync(folder, { recursive: true });
-  }
+async function makeCities() {
+  strata('index', 'load', '--project', 'kept', `${__dirname}/../index.yaml`);
+  await table.create({ families: [{ name: 'cf', rule: { versions: 3 } }] });
+  await change(0);
 }
 
 const cityKey = i => datastore.key(['Land', `l${i % 3}`, 'City', i + 1]);
@@ -105,7 +96,7 @@ async function compareCopies(then, written) {
 }
 
 // Level 2: a database over several shards. Each transfer is a commit in all of them.
-const names = [...'abcdef'], groups = (...args) => strata('groups', ...args, '--project', 'spread');
+const names = [...'abcdef'], groups = (...args) => strata(isAtLeast('1.2') ? 'entity-groups' : 'groups', ...args, '--project', 'spread');
 const accounts = async () => Object.fromEntries((await bank.createQuery('Account').run())[0].map(found => [found[bank.KEY].name, found.money]));
 async function makeAccounts() {
   strata('setting', 'set', 'spread-commits', '0'); // or its quiet shards would merge
@@ -133,7 +124,7 @@ async function compareAccounts(then) {
 // Level 4: the index rows of an App Engine user. Node's library has no type for one.
 const text = stringValue => ({ stringValue, excludeFromIndexes: true });
 const user = { meaning: 20, entityValue: { properties: { email: text('a@example.com'), auth_domain: text('example.com') } } };
-const post = async (method, body) => (await fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/projects/users:${method}`,
+const post = async (method, body, project = 'users') => (await fetch(`http://${process.env.DATASTORE_EMULATOR_HOST}/v1/projects/${project}:${method}`,
   { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) })).json();
 const addUser = () => post('commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: { path: [{ kind: 'Note', id: 1 }] }, properties: { user } } }] });
 const byUser = async () => (await post('runQuery', { gqlQuery: { queryString: 'SELECT user FROM Note WHERE user >= @1', positionalBindings: [{ value: user }] } }))
@@ -149,8 +140,25 @@ const elsewhere = { keyValue: { partitionId: { projectId: 'users', databaseId: '
 const addForeignKey = () => post('commit', { mode: 'NON_TRANSACTIONAL', mutations: [{ upsert: { key: { path: [{ kind: 'Import', id: 1 }] }, properties: { elsewhere } } }] });
 const byForeignKey = async () => (await post('runQuery', { gqlQuery: { queryString: 'SELECT elsewhere FROM Import' } })).batch?.entityResults?.map(found => found.entity);
 
+// Each of these three entities lacks index rows if a release below its level wrote it.
+async function makeLinks() {
+  for (const add of [addUser, addLink, addForeignKey]) assert.strictEqual((await add()).error, undefined);
+}
+const gql = (queryString, values = [], project) => post('runQuery', { gqlQuery: { queryString, positionalBindings: values.map(value => ({ value })) } }, project);
+const entitiesOf = reply => (reply.batch ?? assert.fail(JSON.stringify(reply))).entityResults?.map(found => found.entity) ?? [];
+const links = async () => (await Promise.all(['Note', 'Link', 'Import'].map(kind => gql(`SELECT * FROM ${kind}`)))).flatMap(entitiesOf);
+
+// Each of these filters starts a backfill if its database needs one, and waits for its end. Then it must find every entity of its kind.
+async function awaitBackfills() {
+  const filters = [['Note', 'user', user], ['Link', 'target.__key__', { keyValue: target.entityValue.key }], ['Import', 'elsewhere', elsewhere]];
+  await Promise.all(['kept', 'spread', 'users'].flatMap(project => filters.map(async ([kind, property, value]) => {
+    const found = await gql(`SELECT * FROM ${kind} WHERE ${property} = @1`, [value], project);
+    assert.deepStrictEqual(entitiesOf(found), entitiesOf(await gql(`SELECT * FROM ${kind}`, [], project)), `the filter on ${property} in ${project}`);
+  })));
+}
+
 // Level 4: the audit log. The command fails at an earlier level, whose archives lack this question.
-const audited = () => `${spawnSync(`${bin}/strata`, ['audit', '--json', '--resource', 'strata entity-groups']).stdout}`.split('\n').filter(Boolean)
+const audited = () => `${attempt('audit', '--json', '--resource', 'strata entity-groups').stdout}`.split('\n').filter(Boolean)
   .map(line => JSON.parse(line)).map(({ sequence, time, details }) => [sequence, time, details]);
 
 // Level 5: two kept copies of one name, which expire after seven days.
@@ -185,14 +193,30 @@ const MATERIALIZED = Object.entries({
 });
 // Level 7: one that leaves out a NULL key, which the rows without cf:b give.
 const SPARSE = ['sparse', "SELECT cf['b'] AS k, COUNT(*) AS n, MAX(_key) AS v FROM events GROUP BY k"];
-async function makeMaterialized() {
-  for (const [materializedViewId, query] of [...MATERIALIZED, SPARSE])
+// Views that were created at level 6 keep such NULLs for ever: in a key, and in the sum of a group without input.
+const WITH_NULLS = Object.entries({
+  null_keys: "SELECT cf['b'] AS k, _key AS v, LENGTH(cf['a']) AS n FROM events ORDER BY k, v",
+  null_sums: "SELECT SUBSTR(_key, 1, 6) AS k, SUM(LENGTH(cf['b'])) AS n, MIN(cf['b']) AS v FROM events GROUP BY k",
+});
+const viewRows = async from => (await sql(`SELECT k, n, v FROM ${from}`)).map(values => values.map(String).join()).sort();
+async function makeMaterialized(views) {
+  for (const [materializedViewId, query] of views)
     await (await call('InstanceAdmin', 'createMaterializedView', { parent: instance, materializedViewId, materializedView: { query } })).promise();
 }
-async function compareMaterialized(sparse) {
-  const rows = async from => (await sql(`SELECT k, n, v FROM ${from}`)).map(String).sort();
-  for (const [id, query] of MATERIALIZED) await until(`${id} equals its query`, async () => isDeepStrictEqual(await rows(id), await rows(`(${query})`)));
-  if (sparse) await until('sparse lacks NULL', async () => isDeepStrictEqual(await rows('sparse'), await rows(`(${SPARSE[1]}) WHERE k IS NOT NULL`)));
+// Waits until each view follows its table, and returns the rows of all. A view lags behind its table, and cannot be read while it is filled.
+async function materializedRows() {
+  const queries = { ...Object.fromEntries([...MATERIALIZED, ...WITH_NULLS].map(([id, query]) => [id, `(${query})`])), sparse: `(${SPARSE[1]}) WHERE k IS NOT NULL` };
+  const found = await call('InstanceAdmin', 'listMaterializedViews', { parent: instance }), rows = {};
+  for (const id of found.map(({ name }) => name.split('/').at(-1))) {
+    const read = () => viewRows(id).catch(error => assert.match(error.message, /fill/));
+    await until(`${id} equals its query`, async () => isDeepStrictEqual(rows[id] = await read(), await viewRows(queries[id])));
+  }
+  return rows;
+}
+async function makeWithNulls() {
+  await makeMaterialized(WITH_NULLS);
+  const rows = await materializedRows();
+  for (const [id] of WITH_NULLS) assert(rows[id].some(row => row.includes('null')), `${id} has no NULL`);
 }
 
 // Level 6: a bulk delete with its fence. A transaction blocks its second page for some seconds, within which the cluster is killed.
@@ -230,161 +254,97 @@ function loadGrid(folder) {
   return endedIndex('list').match(/(\d+) +Grid/)[1];
 }
 
+const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
+const keys = async query => (await entities(query)).map(([key]) => key);
+const missing = error => assert.strictEqual(error.code, 5);
+
 // An archive has the answers of its release. So a question may be added here, but not changed.
-async function answers() {
-  const cities = () => datastore.createQuery('City'), entities = async query => (await query.run())[0].map(found => [found[datastore.KEY].path, found]);
-  const keys = async query => (await entities(query)).map(([key]) => key);
-  const missing = error => assert.strictEqual(error.code, 5);
-  return JSON.parse(JSON.stringify({
-    entities: await entities(cities()),
-    byProperty: await keys(cities().filter(new PropertyFilter('tags', '=', 't3'))),
-    byCompositeIndex: await keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
-    byUser: await byUser(),
-    byInnerKey: await byInnerKey(),
-    byForeignKey: await byForeignKey(),
-    audited: audited(),
-    deleted: true, // marks an archive that has makeDeleted's copies
-    ended: true, // marks an archive that has makeEnded's range
-    materialized: true, // marks an archive that has makeMaterialized's views
-    sparse: true, // marks one that has SPARSE too
-    rows: await rowsOf('events'),
-    viewed: await viewed().catch(error => assert.match(error.message, /^3 INVALID_ARGUMENT: Table not found: latest$/)),
-    copies: await rowsOf('copies').catch(missing),
-    restored: await rowsOf('restored').catch(missing),
-    counts: await table.instance.table('counts').getRows().then(([rows]) => rows[0].data, missing),
-    accounts: await accounts(),
-    ranges: groups().trim().split('\n').slice(1).map(row => row.split(/ +/)).map(words => [words[0], words[3]]),
-    versionsKept: (await table.getMetadata({ view: 'full' }))[0].columnFamilies.cf.gcRule.maxNumVersions,
-  }));
+const QUESTIONS = {
+  entities: () => entities(cities()),
+  byProperty: () => keys(cities().filter(new PropertyFilter('tags', '=', 't3'))),
+  byCompositeIndex: () => keys(cities().filter(new PropertyFilter('country', '=', 'c1')).order('population', { descending: true })),
+  links,
+  byUser,
+  byInnerKey,
+  byForeignKey,
+  audited,
+  rows: () => rowsOf('events'),
+  viewed: () => viewed().catch(error => assert.match(error.message, /^3 INVALID_ARGUMENT: Table not found: latest$/)),
+  materializedRows,
+  copies: () => rowsOf('copies').catch(missing),
+  restored: () => rowsOf('restored').catch(missing),
+  counts: () => table.instance.table('counts').getRows().then(([rows]) => rows[0].data, missing),
+  authorized: () => call('TableAdmin', 'getAuthorizedView', { name: `${counts}/authorizedViews/all`, view: 'FULL' }).then(view => view.subsetView, missing),
+  accounts,
+  ranges: () => groups().trim().split('\n').slice(1).map(row => row.split(/ +/)).map(words => [words[0], words[3]]),
+  versionsKept: async () => (await table.getMetadata({ view: 'full' }))[0].columnFamilies.cf.gcRule.maxNumVersions,
+};
+// An archive's answers also have these marks, if it has the data of makeDeleted, of makeEnded, the views MATERIALIZED, and the view SPARSE.
+const MARKS = { deleted: true, ended: true, materialized: true, sparse: true };
+// A backup has no audit log, and a restored database starts on one shard.
+const isInBackup = question => !['audited', 'ranges'].includes(question);
+const questionsOf = then => Object.keys(then).filter(name => !MARKS[name]);
+
+async function answers(questions = Object.keys(QUESTIONS)) {
+  const found = {};
+  for (const question of questions) found[question] = await QUESTIONS[question]();
+  return JSON.parse(JSON.stringify(found));
 }
 
-// The build's programs, with groups that write a snapshot after a few commands.
-function eagerPrograms(folder) {
-  const flags = { clustermaster: '--snapshot-bytes', blockmaster: '--snapshot-bytes', txserver: '--log-bytes' };
-  fs.mkdirSync(folder);
-  for (const name of fs.readdirSync(built)) {
-    if (flags[name]) fs.writeFileSync(`${folder}/${name}`, `#!/bin/sh\nexec '${built}/${name}' "$@" ${flags[name]}=1KiB\n`, { mode: 0o755 });
-    else if (['strata', 'clusterinit', 'clusteragent'].includes(name)) fs.copyFileSync(`${built}/${name}`, `${folder}/${name}`); // they look beside themselves
-    else fs.symlinkSync(`${built}/${name}`, `${folder}/${name}`);
-  }
-  return folder;
+async function answersAre(then) {
+  const now = await answers(questionsOf(then));
+  for (const question of questionsOf(then)) assert.deepStrictEqual({ [question]: now[question] }, { [question]: then[question] });
 }
 
-async function write(folder) {
-  const archive = `${released}/${strata('--version').match(/ ([\d.]+)/)[1]}.tar.xz`;
-  assert(!fs.existsSync(archive), `${archive} is there already: set the new version first`);
-  // The clustermasters know each other by their port. So it is one that no other cell takes.
-  fs.mkdirSync(`${folder}/cell`, 0o700);
-  fs.writeFileSync(`${folder}/cell/cell.json`, JSON.stringify({ cell: 'local', host: '127.0.0.1', master_port: 17340 }));
-  bin = eagerPrograms(`${folder}/bin`);
-  up();
-  strata('index', 'load', '--project', 'kept', `${__dirname}/index.yaml`);
-  await table.create({ families: [{ name: 'cf', rule: { versions: 3 } }] });
-  await change(0);
+// The first of two sessions that write all features. Its data ends up in files and snapshots.
+async function makeAll(folder) {
+  await makeCities();
   await makeCounts();
   await count(1);
   await makeCopies();
   await makeDeleted();
   await makeView();
-  await makeMaterialized();
+  await makeMaterialized([...MATERIALIZED, SPARSE]);
   await makeAccounts();
-  await addUser();
-  await addLink();
-  await addForeignKey();
+  await makeLinks();
   await post('allocateIds', { keys: [{ path: [{ kind: 'Note' }] }] }); // Level 8: the stored counter of ids.
   await makeEnded(folder);
   await transfer(8);
   await makeHistory();
-  await promisify(execFile)(`${bin}/strata`, ['down']); // tabletservers flush, and the clients see their connections end
-  bin = built;
-  up();
+}
+
+// The second session. Its changes stay in logs.
+async function changeAll() {
   await change(1);
   await count(2);
   await addCopy('in the log');
   groups('move', 'Account/b', 'Account/c', '0');
   await transfer(2);
-  fs.writeFileSync(`${folder}/answers.json`, JSON.stringify(await answers()));
-  await makeUnfinished();
-  strata('down', '--kill');
-  run('find', folder, '-type', 'f', '-size', '+64k', '-exec', 'fallocate', '--dig-holes', '{}', ';');
-  fs.mkdirSync(released, { recursive: true });
-  run('tar', '-cJSf', archive, '-C', folder, '--owner=0', '--group=0', ...['sockets', 'agent/logs', 'init.log', 'agent.log', 'master.log'].map(name => `--exclude=${name}`), 'cell', 'answers.json');
-  return `${archive}: ${fs.statSync(archive).size} bytes`;
 }
 
-function unpack(folder, archive) {
-  run('tar', '-xf', `${released}/${archive}`, '-C', folder);
-  return JSON.parse(fs.readFileSync(`${folder}/answers.json`));
-}
-
-async function answersAre(then) {
-  const now = await answers();
-  for (const question in then) assert.deepStrictEqual(now[question], then[question]);
-}
-
-async function compare(folder, archive) {
-  const then = unpack(folder, archive);
-  up();
-  await answersAre(then);
-  assert((await fetch(strata('console', '--where'))).ok, 'an old cell gets a console too');
+// Changes each kind of data that an opened archive has.
+async function takesMore(then, folder) {
+  const written = Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
   await change(2);
   if (then.counts) await count(3);
-  if (then.copies) await compareCopies(then, Math.floor(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000));
-  if (then.deleted) await compareDeleted(fs.statSync(`${folder}/answers.json`).mtimeMs / 1000);
+  if (then.copies) await compareCopies(then, written);
+  if (then.deleted) await compareDeleted(written);
   await until('an unfinished bulk delete has ended', () => undeleted() === 'n: 0');
   if (then.ended) assert.strictEqual(loadGrid(folder), '2');
-  if (then.materialized) await compareMaterialized(then.sparse);
+  if (then.materializedRows?.null_keys) await makeMaterialized([SPARSE]); // A new view follows the new rules beside the old ones.
   if (then.accounts) await compareAccounts(then);
   const later = await answers();
+  for (const [id] of [...then.materialized ? MATERIALIZED : [], ...then.sparse ? [SPARSE] : []]) assert(later.materializedRows[id], `${id} is gone`);
   assert.strictEqual(later.entities.length, then.entities.length + 29);
   assert.strictEqual(later.rows.length, then.rows.length + 30);
   assert(later.byCompositeIndex.length > then.byCompositeIndex.length);
-  return `${then.entities.length} entities, ${then.rows.length} rows`;
+  return later;
 }
 
-// Commit e6214b0 did not number the directories of tasks, and its two txservers were not pinned. Its archive has a commit that is only in the table txlog.
-const OLDEST = 'e6214b0.tar.xz', machines = ['m1', 'm2', 'm3'];
-const down = (...flags) => promisify(execFile)(`${bin}/strata`, ['down', ...flags]);
-const txserverMachines = () => [...strata('ps', 'txserver').matchAll(/^txserver\/\d +(m\d)/gm)].map(found => found[1]);
+const only = (then, isWanted) => Object.fromEntries(questionsOf(then).filter(isWanted).map(question => [question, then[question]]));
+const assertSound = () => assert.match(strata('check'), /nothing is wrong/);
 
-// Does to the cell what version 1.1.0 did: a txserver moves away from its logs, and the block directories are renamed.
-async function damage(folder) {
-  fs.cpSync(`${built}/jobs`, `${folder}/jobs`, { recursive: true });
-  fs.writeFileSync(`${folder}/jobs/txserver.yaml`, 'name: txserver\ncommand: txserver\ntasks: 2\n');
-  up('--jobs', `${folder}/jobs`);
-  const [away] = txserverMachines();
-  strata('machine', 'stop', away, '-9');
-  await until('the txserver has moved', () => txserverMachines()[0] !== away && /^txserver\/0 .*not ready/m.test(strata('ps', 'txserver')));
-  await down('--kill');
-  for (const tasks of machines.map(machine => `${folder}/cell/machines/${machine}/agent/tasks`)) {
-    for (const job of ['blockmaster', 'blockserver']) {
-      const dir = `${tasks}/${job}/${fs.readdirSync(`${tasks}/${job}`).find(name => /^\d+$/.test(name))}`;
-      fs.renameSync(dir, `${dir}.before-7`);
-      fs.mkdirSync(dir);
-    }
-  }
-}
-
-async function recover(folder) {
-  const then = unpack(folder, OLDEST);
-  await damage(folder);
-  up();
-  await down();
-  up();
-  await answersAre(then);
-  assert.deepStrictEqual(txserverMachines().sort(), machines);
-  for (const machine of machines) {
-    strata('machine', 'stop', machine, '-9');
-    await until(`a write without ${machine}`, () => spawnSync(`${bin}/strata`, ['put', `Probe/${machine}`, '{}', '--project', 'kept']).status === 0);
-    up();
-  }
-  await answersAre(then);
-}
-
-async function main() {
-  if (process.argv[3] === '--write') await check('a cell is written and packed', () => inFolder(write));
-  for (const archive of fs.readdirSync(released).filter(name => name.endsWith('.tar.xz')))
-    await check(`${archive} has what it had, and takes more`, () => inFolder(folder => compare(folder, archive)));
-  await check(`${OLDEST} recovers from version 1.1.0, and then survives the loss of each machine`, () => inFolder(recover));
-}
-script(main);
+module.exports = {
+  MARKS, UP, answers, answersAre, assertSound, awaitBackfills, change, changeAll, isInBackup, makeAccounts, makeAll, makeCities, makeLinks,
+  makeUnfinished, makeWithNulls, only, questionsOf, takesMore, transfer, up,
+};
