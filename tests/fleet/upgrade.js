@@ -1,4 +1,4 @@
-// A secured cluster of a release is upgraded, rolled back, upgraded again and finished, while clients write through both APIs.
+// A secured cluster of the previous release is upgraded, rolled back, upgraded again and finished, while clients write through both APIs.
 // At each stage it has every acknowledged write and every past state, and its views follow their table.
 // Afterwards the newest formats hold the release's data too.
 // It has three machines, or with ZONES=1 two zones and a witness. tests/clients/upgrade/released runs this:   node upgrade.js OLD_BIN
@@ -52,7 +52,6 @@ async function untilServing() {
 
 // The release's materialized views follow a table that changes at each stage.
 const pets = {
-  hasViews: !commandVersion().startsWith('1.3.'),
   species: {},
   async create(client) {
     await client.createTable('pets', {});
@@ -82,7 +81,7 @@ async function start() {
   await untilServing();
   for (const load of loads) await load.prepare();
   await documents.create(clients[0], 10);
-  if (pets.hasViews) await pets.create(clients[0]);
+  await pets.create(clients[0]);
   for (const zone of zones) await zone.strata('setting', 'set', 'spread-commits', '0'); // or the quiet shards would merge
   for (const move of [['-', 'Document/150', '1'], ['Document/150', '-', '2']]) await zones[0].strata('entity-groups', 'move', ...move, '--database', 'documents');
   await zones[0].strata('backup', 'create', 'vault');
@@ -117,7 +116,7 @@ const stage = (name, work) => check(name, async () => {
     const before = [...acknowledged.values()].map(keys => [keys, keys.length]);
     await until('each shard and tablet takes writes', () => before.every(([keys, count]) => keys.length > count));
   }
-  if (pets.hasViews) await pets.change(clients[0]);
+  await pets.change(clients[0]);
   await documents.snapshot(clients[0]);
   for (const client of clients) await documents.verifyAllTimes(client);
   for (const zone of zones.slice(0, 2)) assert.match(await zone.strata('check'), /nothing is wrong/);
@@ -158,8 +157,7 @@ async function main() {
   const NEW = commandVersion();
 
   await stage(`from ${OLD} to ${NEW}`, () => changeTo(NEW, NEW_PACKAGE));
-  if (OLD.startsWith('1.3.')) await check('a query on inner keys needs the finish', () => assert.rejects(documents.verifyInnerKeys(first), /level 6/));
-  if (OLD.startsWith('1.4.')) await check("the release's inner keys answer before the finish", () => documents.verifyInnerKeys(first));
+  await check("the release's inner keys answer before the finish", () => documents.verifyInnerKeys(first));
   await stage("back, and checked by the release's command", async () => {
     await changeTo(OLD, 'rollback');
     cluster.programs = oldPrograms;

@@ -28,7 +28,7 @@ async function main() {
   await underLoad('no member of a group goes while another one is silent', async () => {
     const before = named('blockmaster/0').pid, silent = named('blockmaster/1').pid;
     process.kill(silent, 'SIGSTOP');
-    await expect(true, /needs a healthy cluster/, upgrade(good, '--patience', '1')).finally(() => process.kill(silent, 'SIGCONT'));
+    await expect(true, /needs a healthy cluster/, upgrade(good, '--timeout', '1')).finally(() => process.kill(silent, 'SIGCONT'));
     assert.strictEqual(named('blockmaster/0').pid, before);
   });
   await underLoad('halfway, tasks that crash with their agents restart as the versions they were', async () => {
@@ -48,7 +48,7 @@ async function main() {
     await until('all know the level', async () => await levels() === `${level} of ${level + 1}`);
   });
   await underLoad('back', async () => {
-    await strata(...upgrade('back'));
+    await strata(...upgrade('rollback'));
     allRun(OLD);
   });
   await loadEnd();

@@ -18,12 +18,14 @@ if(TARGET strata AND TARGET queryserver)
     LABEL client SLOW TIMEOUT 1200)
   strata_check(client_formats_backups COMMAND node ${clients}/formats/backups.js ${CMAKE_BINARY_DIR}
     LABEL client SLOW TIMEOUT 600)
+  strata_check(client_upgrade_offline COMMAND ${clients}/upgrade/released --offline ${CMAKE_BINARY_DIR}
+    LABEL client SLOW TIMEOUT 2400)
   # The stored clusters all have the same port for their clustermasters.
-  set_tests_properties(client_formats PROPERTIES RESOURCE_LOCK stored_clusters)
+  set_tests_properties(client_formats client_upgrade_offline PROPERTIES RESOURCE_LOCK stored_clusters)
   strata_check(client_upgrade_released COMMAND ${clients}/upgrade/released ${CMAKE_BINARY_DIR}
     LABEL client SLOW TIMEOUT 2400)
   # The tests that upgrade from the release would otherwise hold their slots while it compiles.
   strata_check(released_packages COMMAND ${clients}/upgrade/released --only-build ${CMAKE_BINARY_DIR} SLOW TIMEOUT 2400)
   set_tests_properties(released_packages PROPERTIES FIXTURES_SETUP released)
-  set_tests_properties(client_upgrade_released PROPERTIES FIXTURES_REQUIRED released)
+  set_tests_properties(client_upgrade_released client_upgrade_offline PROPERTIES FIXTURES_REQUIRED released)
 endif()
