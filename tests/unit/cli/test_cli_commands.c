@@ -197,7 +197,8 @@ Test(commands, each_refuses_a_newer_cluster_or_is_known_not_to_need_to)
 {
     /* These check the level themselves, because they need no running cluster or may only read. */
     static const char by_themselves[] =
-        "|backup delete|backup schedule|check|copy bigtable|copy datastore|recover cluster|";
+        "|backup delete|backup schedule|check|copy bigtable|copy datastore|recover cluster|"
+        "upgrade offline|";
     /* These neither repair, recover, back up, restore nor copy data. */
     static const char harmless[] =
         "|admin delete|admin list|admin recover|admin rotate-key|admin token|audit|"
