@@ -125,7 +125,7 @@ const stage = (name, work) => check(name, async () => {
 
 async function changeTo(version, ...args) {
   for (const zone of zones) {
-    const [program, words, options] = cluster.command(zone.number, ['upgrade', ...args, '--watch', '0']);
+    const [program, words, options] = cluster.command(zone.number, ['upgrade', ...args]);
     await execute(program, words, { ...options, gid: UPGRADE_GID }).catch(error => assert.fail(error.message + error.stdout));
     const processes = (await zone.strata('upgrade', 'status')).trim().split('\n').slice(1, -1);
     const others = processes.filter(line => line.split(/ +/)[2] !== version);
@@ -156,7 +156,7 @@ async function main() {
   cluster.programs = path.dirname(NEW_STRATA);
   const NEW = commandVersion();
 
-  await stage(`from ${OLD} to ${NEW}`, () => changeTo(NEW, NEW_PACKAGE));
+  await stage(`from ${OLD} to ${NEW}`, () => changeTo(NEW, NEW_PACKAGE, '--watch', '0'));
   await check("the release's inner keys answer before the finish", () => documents.verifyInnerKeys(first));
   await stage("back, and checked by the release's command", async () => {
     await changeTo(OLD, 'rollback');
@@ -164,7 +164,7 @@ async function main() {
   });
   cluster.programs = path.dirname(NEW_STRATA);
   await connections.startCounting();
-  await stage('forward again', () => changeTo(NEW, NEW_PACKAGE));
+  await stage('forward again', () => changeTo(NEW, NEW_PACKAGE, '--watch', '0'));
   await check('the upgrade keeps its connections between two surveys', async () => {
     const opened = await connections.count();
     assert(opened > 0 && opened < CONNECTIONS_MAX, `${opened} connections were opened`);

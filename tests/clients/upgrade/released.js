@@ -37,7 +37,7 @@ async function main() {
   });
   commandBy(NEW_STRATA);
   await underLoad("today's command takes it back", async () => {
-    await strata(...upgrade('rollback'));
+    await strata('upgrade', 'rollback');
     allRun(OLD);
   });
   await underLoad('and forward for good', async () => {

@@ -33,7 +33,7 @@ async function main() {
   });
   await underLoad('halfway, tasks that crash with their agents restart as the versions they were', async () => {
     await expect(true, /runs/, upgrade(good), (text, child) => /blockmaster\/0 runs/.test(text) && child.kill('SIGKILL'));
-    await expect(true, /does not run 9.1.0 yet/, upgrade('finish'));
+    await expect(true, /does not run 9.1.0 yet/, ['upgrade', 'finish']);
     for (const [task, version] of [['blockmaster/0', NEW], ['txserver/2', OLD]]) {
       const { pid, machine } = named(task);
       process.kill(named(`agent:${machine}`).pid, 'SIGKILL');
@@ -48,7 +48,7 @@ async function main() {
     await until('all know the level', async () => await levels() === `${level} of ${level + 1}`);
   });
   await underLoad('back', async () => {
-    await strata(...upgrade('rollback'));
+    await strata('upgrade', 'rollback');
     allRun(OLD);
   });
   await loadEnd();
