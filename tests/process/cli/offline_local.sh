@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # No daemon touches a local cluster below the floor, until an offline upgrade has raised it. A cluster at the floor stays there unless the
-# operator asks, but an emulator's data does not. tests/clients/formats.js upgrades the data of real releases.   offline_local.sh STRATA
+# operator asks, but an emulator's data does not. tests/clients/formats/ upgrades the data of real releases.   offline_local.sh STRATA
 set -uo pipefail
 strata=$(readlink -f "$1") here=$(dirname "$(readlink -f "$0")") dir=$(mktemp -d "${TMPDIR:-/tmp}/strata-offline-XXXXXX")
 export STRATA_DIR=$dir/below DATASTORE_PROJECT_ID=p
