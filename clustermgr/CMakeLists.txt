@@ -1,7 +1,7 @@
 # clustermgr: clustermaster, clusteragent, clusterinit. Tools link clustermgr_job for job files, clustermgr_roster for credentials, and
 # clustermgr_local for a cluster's directory and processes.
 strata_part(job PUBLIC_DEPS chassis proto_strata_clustermgr DEPS PkgConfig::YAML)
-strata_part(roster PUBLIC_DEPS chassis proto_strata_clustermgr)
+strata_part(roster PUBLIC_DEPS chassis proto_strata_clustermgr DEPS proto_strata_chassis)
 strata_part(versions PUBLIC_DEPS chassis proto_strata_clustermgr DEPS PkgConfig::CRYPTO)
 strata_part(host PUBLIC_DEPS base)
 strata_part(ballast PUBLIC_DEPS chassis)

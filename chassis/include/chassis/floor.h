@@ -17,5 +17,7 @@ uint32_t ch_level_note_read(struct ch_env *env, const char *dir) CH_WAITS;
 /* The note is durable when this returns. */
 struct base_status ch_level_note_write(struct ch_env *env, const char *dir,
                                        uint32_t level) CH_WAITS BASE_MUST_CHECK;
+struct base_status ch_level_note_remove(struct ch_env *env,
+                                        const char *dir) CH_WAITS BASE_MUST_CHECK;
 
 #endif

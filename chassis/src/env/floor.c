@@ -47,3 +47,12 @@ struct base_status ch_level_note_write(struct ch_env *env, const char *dir, uint
     base_arena_free(&arena);
     return status;
 }
+
+struct base_status ch_level_note_remove(struct ch_env *env, const char *dir)
+{
+    struct base_arena arena = { 0 };
+    struct base_status status = ch_file_remove(env, note_path(dir, &arena));
+
+    base_arena_free(&arena);
+    return base_status_unless(status, BASE_NOT_FOUND);
+}

@@ -66,7 +66,7 @@ static const struct rule rules[] = {
     { "/strata.clustermgr.v1.Cell/ListTasks", MACHINES },
     { "/strata.clustermgr.v1.Cell/Why", MACHINES },
     { "/strata.chassis.v1.Process/ListTroubles", MACHINES },
-    { "/strata.chassis.v1.Process/GetVersion", MACHINES },
+    { "/strata.chassis.v1.Process/GetVersion", MACHINES, true },
     { "/strata.chassis.v1.Endpoint/GetLoad", MACHINES },
     { "/strata.chassis.v1.Meter/", MACHINES },
     { "/strata.chassis.v1.Audit/Append", MACHINES },

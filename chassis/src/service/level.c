@@ -32,6 +32,9 @@ static void level_fiber(void *arg)
         uint32_t level = ch_level_parse(count > 0 ? entries[0].value : BASE_BYTES_EMPTY);
         struct base_status status = ch_floor_check(level);
 
+        if (base_failed(status) && service->env->cell_level >= CH_LEVEL_FLOOR)
+            status = base_status_wrap(status, "this machine is upgraded, but the leading "
+                                              "clustermaster runs an older release");
         if (base_failed(status)) {
             ch_service_fail(service->env, status);
             break;

@@ -96,6 +96,9 @@ struct base_status cli_fleet_start(struct cli *cli)
     struct cli_start start = { cli, ch_now(cli->env) };
     const struct clu_cluster_machine *machine = cli_machine_find(cli, cli->cell.self);
 
+    if (!cli->cell_there)
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "strata cluster init or machine join was interrupted; repeat it");
     if (!machine)
         return base_status_make(BASE_FAILED_PRECONDITION, "this host is no machine of cluster %s",
                                 cli->cell.cell);

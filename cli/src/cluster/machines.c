@@ -10,6 +10,7 @@
 
 #include "access/fleet.h"
 #include "cluster.h"
+#include "upgrade/offline.h"
 #include "grpc/health/v1/health.strata.h"
 #include "zones/shards.h"
 
@@ -234,7 +235,9 @@ static CH_WAITS int start(struct cli *cli, const struct cli_args *args)
         printf("machine %s is on already\n", machine->name);
         return CLI_OK;
     }
-    status = cli_machine_start(cli, machine);
+    status = cli_stored_floor_check(cli);
+    if (!base_failed(status))
+        status = cli_machine_start(cli, machine);
     if (base_failed(status))
         return cli_fail(cli, status);
     printf("machine %s is on\n", machine->name);

@@ -19,8 +19,8 @@
 #include "common/start.h"
 #include "common/web_access.h"
 #include "etcd.h"
+#include "first_start.h"
 #include "up_jobs.h"
-#include "scaling.h"
 #include "upgrade/offline.h"
 #include "zones/first_shards.h"
 
@@ -358,39 +358,19 @@ static CH_WAITS struct base_status machines_run(struct up *up)
 
 /* ---- jobs ---- */
 
-/* The flags that this command lacks are those of the interrupted first start that it completes. */
-static void first_start_plan(struct up *up)
-{
-    struct clu_cluster *cell = &up->cli->cell;
-    struct clu_first_start *asked = &up->asked;
-
-    asked->is_pending = cell->first_start.is_pending || !cell->founded || *cell->first_zone;
-    asked->shards = asked->shards ? asked->shards : cell->first_start.shards;
-    asked->jobs_dir = asked->jobs_dir ? asked->jobs_dir : cell->first_start.jobs_dir;
-    asked->enforce_indexes = asked->enforce_indexes || cell->first_start.enforce_indexes;
-    asked->allow_reset = asked->allow_reset || cell->first_start.allow_reset;
-    if (asked->is_pending)
-        cell->first_start = *asked;
-    up->jobs.of_new_zone = asked->is_pending;
-    up->jobs.shards = asked->shards;
-    up->choices |= (asked->enforce_indexes ? CLU_IF_ENFORCE_INDEXES : 0) |
-                   (asked->allow_reset ? CLU_IF_ALLOW_RESET : 0);
-}
-
 static CH_WAITS struct base_status jobs_submit(struct up *up)
 {
     struct cli *cli = up->cli;
+    unsigned choices = up->choices | (up->asked.enforce_indexes ? CLU_IF_ENFORCE_INDEXES : 0) |
+                       (up->asked.allow_reset ? CLU_IF_ALLOW_RESET : 0);
 
     BASE_TRY(cli_floor_check(cli));
-    if (up->asked.is_pending && !cli->cell.emulator)
-        BASE_TRY(cli_scaling_set(cli, true));
+    BASE_TRY(cli_first_start_go_on(cli, &up->jobs.of_new_zone));
     if (up->web_access)
         BASE_TRY(cli_web_access_set(cli, up->web_access, cli->cell.emulator));
-    BASE_TRY(cli_up_jobs_submit(cli, &up->jobs, up->choices));
-    if (!up->asked.is_pending)
-        return BASE_STATUS_OK;
-    cli->cell.first_start = (struct clu_first_start){ .is_pending = false };
-    return cli_cell_save(cli);
+    up->jobs.shards = up->asked.shards;
+    BASE_TRY(cli_up_jobs_submit(cli, &up->jobs, choices));
+    return cli_first_start_end(cli);
 }
 
 static const char *task_text(struct cli *cli, const CLI_PB(Task) * task)
@@ -485,7 +465,7 @@ static CH_WAITS struct base_status fleet_begin(struct up *up)
 
 static CH_WAITS struct base_status up_steps(struct up *up)
 {
-    first_start_plan(up);
+    cli_first_start_plan(up->cli, &up->asked);
     struct base_status status = cli_up_jobs_load(up->cli, up->asked.jobs_dir, &up->jobs);
 
     if (!base_failed(status) && !cli_init_alive(up->cli, NULL))
@@ -562,8 +542,8 @@ static CH_WAITS int up_run(struct up *up)
                                   "--shards is for a new cluster, because it cannot change");
     if (!base_failed(status) && cli->cell_there && !cli_is_fleet(cli) && !*cli->cell.zones)
         status = cli_offline_if_below_floor(cli);
-    if (!base_failed(status) && cli->cell_there && cli_init_alive(cli, NULL))
-        status = cli_floor_check(cli);
+    if (!base_failed(status) && cli->cell_there)
+        status = cli_init_alive(cli, NULL) ? cli_floor_check(cli) : cli_stored_floor_check(cli);
     bool one_machine = !base_failed(status) && cli_is_fleet(cli) && !*cli->cell.first_zone;
 
     if (!base_failed(status))

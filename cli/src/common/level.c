@@ -102,10 +102,10 @@ struct base_status cli_floor_check(struct cli *cli)
     CLI_NAMES_PB(ListRequest) request = STRATA__CHASSIS__V1__LIST_REQUEST__INIT;
     CLI_NAMES_PB(ListReply) * reply;
     const char *machine = cli_is_fleet(cli) ? cli->cell.self : cli->cell.machines[0].name;
-    /* A machine's agent keeps a note. A context has no machine, and so gets a note of its own. */
-    const char *dir = *machine ? cli_agent_dir(cli, machine) : cli->dir;
 
-    if (ch_level_note_read(cli->env, dir) >= CH_LEVEL_FLOOR)
+    /* Only an agent that has heard it notes a level above the floor. An offline upgrade writes the
+     * floor, and the older release may have been started again since. */
+    if (*machine && ch_level_note_read(cli->env, cli_agent_dir(cli, machine)) > CH_LEVEL_FLOOR)
         return BASE_STATUS_OK;
     request.prefix = ch_data_str(base_arena_printf(&cli->arena, CH_LEVEL_NAME, cli->cell.cell));
     enum base_code code = base_status_drop(
@@ -115,11 +115,6 @@ struct base_status cli_floor_check(struct cli *cli)
         return ch_floor_check(1);
     if (code != BASE_OK)
         return BASE_STATUS_OK;
-    uint32_t level =
-        ch_level_parse(reply->n_nodes ? ch_bytes_of(reply->nodes[0]->value) : BASE_BYTES_EMPTY);
-
-    BASE_TRY(ch_floor_check(level));
-    if (!*machine)
-        base_status_drop(ch_level_note_write(cli->env, dir, level));
-    return BASE_STATUS_OK;
+    return ch_floor_check(
+        ch_level_parse(reply->n_nodes ? ch_bytes_of(reply->nodes[0]->value) : BASE_BYTES_EMPTY));
 }

@@ -6,11 +6,12 @@
 
 #include "chassis/floor.h"
 #include "chassis/levels.h"
+#include "chassis/marker.h"
 #include "chassis/version.h"
 #include "clustermgr/ballast.h"
+#include "clustermgr/older.h"
 #include "clustermgr/recover.h"
 #include "clustermgr/versions.h"
-#include "common/level.h"
 #include "old_cell.h"
 #include "zones/zones.h"
 
@@ -96,51 +97,6 @@ static CH_WAITS struct zones_state zones_look(struct cli *cli)
     return state;
 }
 
-/* ---- the other hosts ---- */
-
-struct other_host {
-    struct cli *cli;
-    const struct ch_holder *holder;
-    bool runs_older;
-};
-
-/* A host that has been upgraded may run already. One that does not answer counts as stopped, and
- * the clustermasters keep it out if it runs an older release after all. */
-static void host_ask(void *arg)
-{
-    CH_FIBER_ENTRY();
-    struct other_host *other = arg;
-    struct cli *cli = other->cli;
-    int master_port = other->holder->port ? other->holder->port : cli->cell.master_port;
-    const char *agent =
-        base_arena_printf(&cli->arena, "%s:%d", other->holder->host, master_port + 1);
-    uint32_t level = 0;
-
-    other->runs_older = base_status_drop(cli_process_level(cli, agent, &level)) == BASE_OK &&
-                        level < ch_program_level();
-}
-
-static CH_WAITS struct base_status other_hosts_check(struct cli *cli)
-{
-    const struct ch_roster *roster = &cli->cell.roster;
-    struct other_host *others = BASE_NEW_ARRAY(&cli->arena, struct other_host, roster->count + 1);
-    size_t count = 0;
-
-    cli_act_as_machine(cli, true);
-    for (size_t i = 0; i < roster->count; i++)
-        if (roster->holders[i].identity.kind == CH_MACHINE)
-            others[count++] = (struct other_host){ .cli = cli, .holder = &roster->holders[i] };
-    ch_gather_each("hosts", host_ask, others, count, sizeof(*others));
-    for (size_t i = 0; i < count; i++)
-        if (others[i].runs_older)
-            return base_status_make(BASE_FAILED_PRECONDITION,
-                                    "machine %s of %s still runs an older release; first stop all "
-                                    "machines of all zones",
-                                    others[i].holder->identity.name,
-                                    others[i].holder->identity.cell);
-    return ch_cancelled() ? ch_outcome_status(CH_CANCELLED, "ask the other hosts") : BASE_STATUS_OK;
-}
-
 /* ---- upgrading ---- */
 
 /* A machine without a stored version runs the binaries of the init that starts it. The agent's
@@ -158,6 +114,15 @@ static CH_WAITS struct base_status machine_upgrade(struct cli *cli, const char *
     return base_status_unless(ch_level_note_write(cli->env, dir, CH_LEVEL_FLOOR), BASE_NOT_FOUND);
 }
 
+/* The note comes second, because it tells a repeat of the command that this step is done. */
+static CH_WAITS struct base_status rise_request(struct cli *cli, const char *dir)
+{
+    const char *due = base_arena_printf(&cli->arena, "%s/" CLU_RISE_DUE_FILE, dir);
+
+    BASE_TRY(ch_marker_set(cli->env, due));
+    return ch_level_note_write(cli->env, dir, ch_program_level());
+}
+
 /* A machine that has lost its directory is passed over, and stays lost. */
 static CH_WAITS struct base_status zone_upgrade(struct cli *cli)
 {
@@ -173,8 +138,7 @@ static CH_WAITS struct base_status zone_upgrade(struct cli *cli)
         const char *dir = master_dir(cli, at);
 
         if (dir)
-            BASE_TRY(base_status_unless(ch_level_note_write(cli->env, dir, ch_program_level()),
-                                        BASE_NOT_FOUND));
+            BASE_TRY(base_status_unless(rise_request(cli, dir), BASE_NOT_FOUND));
     }
     return BASE_STATUS_OK;
 }
@@ -211,12 +175,14 @@ static CH_WAITS struct base_status offline(struct cli *cli, bool yes)
         return base_status_make(BASE_FAILED_PRECONDITION, "%s is running; first run strata down",
                                 what);
     BASE_TRY(ch_level_known("the cluster", state.highest, BASE_BYTES_EMPTY));
+    cli_act_as_machine(cli, true); /* Its administrator may be locked out. */
+    BASE_TRY(base_status_wrap(clu_older_machines_check(cli->env, &cli->cell.roster,
+                                                       cli->cell.master_port, ch_program_level()),
+                              "first stop all machines of all zones"));
     if (state.is_done) {
         printf("%s has feature level %u already; strata up starts it\n", what, state.highest);
         return BASE_STATUS_OK;
     }
-    if (cli_is_fleet(cli))
-        BASE_TRY(other_hosts_check(cli));
     if (!cli_agreed(yes, "this upgrades %s to version %s and feature level %u. " NO_ROLLBACK, what,
                     ch_version(), ch_program_level(), cli->dir))
         return base_status_make(BASE_CANCELLED, "nothing has changed");
@@ -275,4 +241,11 @@ struct base_status cli_offline_for_emulator(struct cli *cli)
             "afterwards.\n",
             level, ch_program_level());
     return zone_upgrade(cli);
+}
+
+struct base_status cli_stored_floor_check(struct cli *cli)
+{
+    uint32_t level = cli_is_fleet(cli) ? 0 : stored_level(cli);
+
+    return level == 0 ? BASE_STATUS_OK : ch_floor_check(level);
 }

@@ -17,5 +17,7 @@ int cli_upgrade_offline(struct cli *cli, const struct cli_args *args) CH_WAITS;
 struct base_status cli_offline_if_below_floor(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 /* For `strata emulator`, which holds the lock: brings its data to the newest level. */
 struct base_status cli_offline_for_emulator(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
+/* Refuses to start a part of a local cluster that is below the floor. */
+struct base_status cli_stored_floor_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
 #endif

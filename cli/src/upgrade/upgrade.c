@@ -7,6 +7,7 @@
 #include "chassis/floor.h"
 #include "chassis/levels.h"
 #include "chassis/version.h"
+#include "clustermgr/older.h"
 #include "common/level.h"
 #include "offline.h"
 
@@ -234,6 +235,11 @@ static CH_WAITS struct base_status finish(struct cli_upgrade *upgrade, bool yes)
                                     unit->name, version);
         level = unit->says ? unit->says->level : level;
     }
+    if (level > record->level)
+        BASE_TRY(
+            base_status_wrap(clu_older_machines_check(upgrade->cli->env, &upgrade->cli->cell.roster,
+                                                      upgrade->cli->cell.master_port, level),
+                             "upgrade all zones before you finish in one"));
     if (level > record->level && (foreigner = cli_survey_foreigner(survey)) &&
         !cli_agreed(yes,
                     "%s and the other zones' txservers will stop, unless their binaries have "

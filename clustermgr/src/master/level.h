@@ -3,14 +3,17 @@
  * Invariants
  * 1. A new cluster gets its level before its id, and no call is answered before it has an id. So
  *    nobody sees a new cluster without a level, however its first start is interrupted.
- * 2. A member notes the level in its directory (chassis/floor.h). A leader whose state has a lower
- *    level than its note raises it before it answers. `strata upgrade offline` relies on that: it
- *    only writes notes, because a stopped group cannot agree on anything.
- * 3. Without a note, a member neither opens the log of a cluster below the floor, nor leads one.
- * 4. The operator may forget a host in an offline upgrade, and start it later. Its agent is refused
- *    then, but starts its tasks anyway, and those would write the formats of their old release. So
- *    such a rise first marks every machine, until it reports the new level. The tasks of a marked
- *    machine can neither find other tasks nor take a lock. */
+ * 2. A member notes the level in its directory (chassis/floor.h). Without a note, it does not open
+ *    the log of a cluster below the floor.
+ * 3. A stopped group cannot agree on anything. So `strata upgrade offline` only writes notes, and
+ *    says that the rise is due (clustermgr/older.h). A leader then raises the level before it
+ *    answers. No other member leads a cluster below the floor.
+ * 4. The operator may forget a host in that upgrade, whose tasks would write the formats of their
+ *    old release. So the leader first marks every machine, until that reports the new level. The
+ *    tasks that a marked machine starts can neither find other tasks nor take a lock.
+ * 5. Tasks that run already may have done both under an older leader. So no rise happens while an
+ *    older machine answers. A cluster at the floor then goes on at its level, as in a rolling
+ *    upgrade, and the rise is no longer due. Below the floor, the member fails. */
 #ifndef CLUSTERMGR_LEVEL_H
 #define CLUSTERMGR_LEVEL_H
 
@@ -30,7 +33,7 @@ struct base_status clu__level_raise(struct clu_master *master) CH_WAITS BASE_MUS
 
 /* After each change of the state. A level above the program's own fails the service. */
 void clu__level_learn(struct clu_master *master);
-/* Keeps the note up to date. */
+/* Keeps the note up to date, and looks for older machines while a follower's rise is due. */
 ch_fiber_fn clu__level_fiber;
 
 /* Refuses a machine whose programs, of that feature level, cannot read the cell's data. Otherwise

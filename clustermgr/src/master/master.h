@@ -85,6 +85,7 @@ struct clu_master {
     const char *listen;
     const char *dir;
     uint32_t level_noted; /* in `dir` (level.h); 0: there is no note */
+    bool rise_due;        /* An offline upgrade has asked for the level of that note. */
     struct clu_roster roster;
     char new_ca_key[512]; /* PEM, of a CA that this leader has just made (rotation.h); else "" */
     struct clu_timekeeper clocks;

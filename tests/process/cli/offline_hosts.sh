@@ -39,8 +39,20 @@ soon '1 of the disks without loss of data, 1 of the machines' status
 strata=$old host_join 4 "$(on 1 "$old" machine token)" --no-limits >/dev/null || exit 1
 shows '' put Order/1 '{"state": "kept"}'
 
-echo "m3 still runs, and is then forgotten"
-stop 1 2 4
+echo "m3 is forgotten, and starts before the others"
+stop 1 2 4 3
+upgrade "$new" 1 2
+boot "$old" 3
+use "$new" 1
+soon 'machine m3 of main still runs an older release' upgrade offline --yes
+boot "$new" 1 2
+for host in 1 2; do logged 'the feature level stays' "$dir/h$host.log"; done
+soon kept get Order/1
+for leader in m1 m2; do shows '' masters move-lead clustermaster $leader; done
+shows "feature level $((level - 1))" upgrade status
+
+echo "m3 still runs, and is then forgotten until the level has risen"
+stop 1 2
 use "$new" 1
 refuses 'machine m3 of main still runs an older release' upgrade offline --yes
 host_kill 3

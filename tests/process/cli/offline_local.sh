@@ -22,7 +22,8 @@ refuses 'Stop all its machines' up
 refuses 'first run strata down' upgrade offline --yes
 shows 'is down' down --kill
 before=$(master_files)
-"$strata" machine start m1 >/dev/null 2>&1 &
+refuses 'Stop all its machines' machine start m1
+STRATA_CELL_DIR=$STRATA_DIR STRATA_MACHINE=m1 STRATA_ROLE=init "$strata" machine-init m1 >/dev/null 2>&1 &
 until grep -qs 'run strata upgrade offline' "$STRATA_DIR/machines/m1/master.log" || ((SECONDS > 120)); do sleep 0.1; done
 { kill $!; wait $!; } 2>/dev/null
 shows 'is down' down --kill
@@ -30,15 +31,24 @@ grep -q 'run strata upgrade offline' "$STRATA_DIR/machines/m1/master.log" || fai
 [ "$before" = "$(master_files)" ] || fail "the clustermaster has written to its log"
 refuses 'There is no rollback' upgrade offline
 [ "$before" = "$(master_files)" ] || fail "an upgrade without consent has changed something"
-shows 'There is no rollback' up
+# Its first start was interrupted before the jobs, and the older releases kept no record of that.
+sed -i '/"first_start": {/,/}/c "recorded": false' "$STRATA_DIR/cell.json"
+sed -i 's/"founded": false/"founded": true/' "$STRATA_DIR/cell.json"
+shows 'There is no rollback' up --shards 2
 shows "feature level $level" upgrade status
+shows 'scaling is on' scaling
+[ "$("$strata" shards | grep -c '^shard-')" = 2 ] || fail "the shards are: $("$strata" shards)"
 shows 'is down' down --kill
 
 echo "a cluster at the floor, in the middle of a rolling upgrade"
 export STRATA_DIR=$dir/floor STRATA_JOBS_DIR=$dir/no-jobs
 mkdir "$STRATA_JOBS_DIR"
 strata=$old shows 'is up' up --machines 1 "${ports[@]}"
-shows 'finish keeps it' upgrade "${strata%/*}" --watch 0
+# An offline upgrade that the operator did not follow through must not finish the rolling one.
+shows 'is down' down
+shows 'is upgraded' upgrade offline --yes
+strata=$old shows 'is up' up
+shows "feature level $floor; strata upgrade finish keeps it" upgrade "${strata%/*}" --watch 0
 shows 'is down' down
 unset STRATA_JOBS_DIR
 shows 'is up' up
