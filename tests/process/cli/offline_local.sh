@@ -26,7 +26,7 @@ refuses 'Stop all its machines' machine start m1
 STRATA_CELL_DIR=$STRATA_DIR STRATA_MACHINE=m1 STRATA_ROLE=init "$strata" machine-init m1 >/dev/null 2>&1 &
 until grep -qs 'run strata upgrade offline' "$STRATA_DIR/machines/m1/master.log" || ((SECONDS > 120)); do sleep 0.1; done
 { kill $!; wait $!; } 2>/dev/null
-shows 'is down' down --kill
+shows 'its data' down --kill
 grep -q 'run strata upgrade offline' "$STRATA_DIR/machines/m1/master.log" || fail "the clustermaster has not refused"
 [ "$before" = "$(master_files)" ] || fail "the clustermaster has written to its log"
 refuses 'There is no rollback' upgrade offline
