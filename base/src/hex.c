@@ -1,7 +1,7 @@
 /* hex.c: see base/hex.h. */
 #include "base/hex.h"
 
-static const char digits[] = "0123456789abcdef";
+static const char digits[16] = "0123456789abcdef";
 
 void base_hex_write(char *text, struct base_bytes bytes)
 {
@@ -22,8 +22,8 @@ char *base_hex_of(struct base_arena *arena, struct base_bytes bytes)
 bool base_hex_read(struct base_bytes text, uint8_t *bytes)
 {
     for (size_t i = 0; i + 1 < text.len; i += 2) {
-        const char *high = memchr(digits, text.data[i], 16);
-        const char *low = memchr(digits, text.data[i + 1], 16);
+        const char *high = memchr(digits, text.data[i], sizeof(digits));
+        const char *low = memchr(digits, text.data[i + 1], sizeof(digits));
         if (!high || !low)
             return false;
         *bytes++ = (uint8_t)((high - digits) << 4 | (low - digits));

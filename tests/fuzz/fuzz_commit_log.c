@@ -4,7 +4,7 @@
 #include "engine/mutation.h"
 #include "fuzz_sim.h"
 #include "log/log_format.h"
-#include "plain_frames.h"
+#include "../unit/tablet/plain_frames.h"
 #include "sstable/change.h"
 
 enum { CHECKSUM_AT = 4, OFFSET_AT = 8, LENGTH_AT = 24, PIECES_AT = 28 };

@@ -1,6 +1,6 @@
 /* Damaged cursors: they are refused, or are another place in the same query's results. */
 #include "entity/rows.h"
-#include "old_cursor.h"
+#include "../unit/queryapi/old_cursor.h"
 #include "plans.h"
 
 static const char *const queries[] = {

@@ -4,7 +4,7 @@
 #define TESTS_FUZZ_PLANS_H
 
 #include "fuzz.h"
-#include "old_cursor.h"
+#include "../unit/queryapi/old_cursor.h"
 #include "query/position.h"
 
 static inline bool refused(struct base_status status)

@@ -3,7 +3,7 @@
 
 #include "log/log_format.h"
 #include "placing/story.h"
-#include "plain_frames.h"
+#include "../../unit/tablet/plain_frames.h"
 
 static CH_WAITS void write_within(int from, int to, ch_time most)
 {
