@@ -19,7 +19,7 @@ static inline size_t plain_frames_put(struct base_buf *file, uint64_t batch, uin
         base_buf_extend(file, TAB_FRAME_HEADER);
         base_buf_put_bytes(file, base_bytes(payload.data + at, len));
         uint8_t *frame = file->data + start;
-        memcpy(frame, "TLOG", 4);
+        base_put_le32(frame, 0x474f4c54); /* "TLOG" */
         base_put_le64(frame + 8, start);
         base_put_le64(frame + 16, batch);
         base_put_le32(frame + 24, (uint32_t)len);
