@@ -278,22 +278,6 @@ static CH_WAITS BASE_MUST_CHECK struct base_status serve_list(void *self, struct
     return BASE_STATUS_OK;
 }
 
-static CH_WAITS BASE_MUST_CHECK struct base_status serve_rename(void *self, struct ch_call *call,
-                                                                const void *message, void **reply)
-{
-    struct blk__master *master = self;
-    const BLK_PB(RenameRequest) *request = message;
-    BLK_PB(RenameFile) rename = STRATA__BLOCKSTORE__V1__RENAME_FILE__INIT;
-    BASE_TRY(blk__path_check(ch_bytes_of(request->from)));
-    BASE_TRY(blk__path_check(ch_bytes_of(request->to)));
-    rename.from = request->from;
-    rename.to = request->to;
-    rename.replace = request->replace;
-    *reply = BLK_NEW(ch_call_arena(call), RenameReply, rename_reply);
-    return blk__master_propose(master, BLK_COMMAND(RENAME, rename, &rename),
-                               blk__master_deadline(master, call), NULL);
-}
-
 static CH_WAITS BASE_MUST_CHECK struct base_status serve_link(void *self, struct ch_call *call,
                                                               const void *message, void **reply)
 {
@@ -333,7 +317,6 @@ static void register_handlers(struct blk__master *master, struct ch_server *serv
     ch_server_handle(server, BLK_MASTER(SEAL), blk__serve_seal, master);
     ch_server_handle(server, BLK_MASTER(STAT), serve_stat, master);
     ch_server_handle(server, BLK_MASTER(LIST), serve_list, master);
-    ch_server_handle(server, BLK_MASTER(RENAME), serve_rename, master);
     ch_server_handle(server, BLK_MASTER(LINK), serve_link, master);
     ch_server_handle(server, BLK_MASTER(DELETE), serve_delete, master);
     ch_server_handle(server, BLK_MASTER(REPORT_BAD), blk__serve_report_bad, master);

@@ -233,18 +233,7 @@ static CH_WAITS void check_text(struct blk_client *client, const char *path, con
     blk_reader_close(reader);
 }
 
-static CH_WAITS struct base_status rename_file(struct blk_client *client, const char *from,
-                                               const char *to, bool replace, ch_time deadline)
-{
-    BLK_PB(RenameRequest) request = STRATA__BLOCKSTORE__V1__RENAME_REQUEST__INIT;
-    request.from = ch_data_str(from);
-    request.to = ch_data_str(to);
-    request.replace = replace;
-    return blk__tell_master(client, BLK_MASTER(RENAME), &request, deadline);
-}
-
-/* Names: rename replaces only when told, a link keeps the blocks alive, lists are sorted and paged,
- * bad paths are refused. */
+/* Names: a link keeps the blocks alive, lists are sorted and paged, bad paths are refused. */
 static void names(void *arg)
 {
     CH_FIBER_ENTRY();
@@ -252,17 +241,13 @@ static void names(void *arg)
     struct base_arena arena = { 0 };
     struct blk_stat stat, *stats;
     size_t count;
-    make(client, "/t/1", "one", true);
     make(client, "/t/2", "two", true);
     make(client, "/t/3", "three", false);
-    FAILS(BASE_ALREADY_EXISTS, rename_file(client, "/t/1", "/t/2", false, soon()));
-    OK(rename_file(client, "/t/1", "/t/9", false, soon()));
-    FAILS(BASE_NOT_FOUND, rename_file(client, "/t/1", "/t/8", false, soon()));
-    check_text(client, "/t/9", "one");
     FAILS(BASE_FAILED_PRECONDITION, blk_link(client, "/t/3", "/s/3", soon()));
     OK(blk_link(client, "/t/2", "/s/2", soon()));
     FAILS(BASE_ALREADY_EXISTS, blk_link(client, "/t/2", "/s/2", soon()));
-    OK(rename_file(client, "/t/9", "/t/2", true, soon()));
+    OK(blk_delete(client, "/t/2", soon()));
+    make(client, "/t/2", "one", true);
     check_text(client, "/t/2", "one");
     check_text(client, "/s/2", "two");
     OK(blk_list(client, "/t/", "", 10, soon(), &arena, &stats, &count));
