@@ -11,7 +11,7 @@ struct ch_level {
     const char *releases; /* the versions that have this level as their highest */
     const char *features; /* what a cluster gains at this level, in the manual's words */
 };
-/* NULL: this program's sources do not have that level. */
+/* NULL: that level is below the floor, or this program's sources do not have it. */
 const struct ch_level *ch_level_find(uint32_t level);
 
 /* A program that repairs, backs up or copies data would drop or destroy the parts that it does not

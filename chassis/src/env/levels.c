@@ -16,22 +16,13 @@ static const struct ch_level levels[] = {
     [7] = { "1.5.0",
             "backups that record their feature level; automatic replacement of lost txservers; "
             "materialized views with Google's rules for NULL, and with long rows" },
-    [6] = { "1.4.0", "materialized views; automatic scaling; indexes of keys inside entity values; "
-                     "compressed logs; separate files for old versions; imports, clones and bulk "
-                     "deletes that outlive their server" },
-    [5] = { "1.3.0", "logical views; handling of partial failures; records of commands' "
-                     "operations; recovery from a machine that lagged" },
-    [4] = { "1.2.0", "the audit log; rotation of the CA and of keys; deleting and replacing "
-                     "databases; UndeleteTable; automated table backups; row key schemas" },
-    [3] = { "1.1.0", "safe recovery of under-replicated blocks" },
-    [2] = { "1.0.0 to 1.0.2", "sharded databases; aggregate families; authorized views; change "
-                              "streams; table backups; locality groups" },
-    [1] = { "0.2.0", "the base format, which every later release reads" },
 };
 
 const struct ch_level *ch_level_find(uint32_t level)
 {
-    return level >= 1 && level < sizeof(levels) / sizeof(levels[0]) ? &levels[level] : NULL;
+    bool is_known = level >= CH_LEVEL_FLOOR && level < sizeof(levels) / sizeof(levels[0]);
+
+    return is_known ? &levels[level] : NULL;
 }
 
 struct base_bytes ch_level_and_version(void)

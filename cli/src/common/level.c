@@ -6,31 +6,27 @@
 #include "chassis/naming.h"
 #include "chassis/version.h"
 #include "chassis/zones.h"
+#include "clustermgr/older.h"
 #include "strata/chassis/v1/process.strata.h"
-
-#define GET_VERSION \
-    (&strata__chassis__v1__process__service.methods[STRATA__CHASSIS__V1__PROCESS__GET_VERSION])
 
 enum { OTHER_ZONE_MS = 2000, FLOOR_MS = 1000 };
 
-struct base_status cli_process_level(struct cli *cli, const char *address, uint32_t *level)
+struct base_status cli_older_machines_check(struct cli *cli, uint32_t level)
 {
-    CLI_NAMES_PB(GetVersionRequest) request = STRATA__CHASSIS__V1__GET_VERSION_REQUEST__INIT;
-    CLI_NAMES_PB(GetVersionReply) * reply;
-
-    BASE_TRY(cli_call(cli, address, GET_VERSION, &request, CLI_CALL_MS, &reply));
-    *level = reply->level;
-    return BASE_STATUS_OK;
+    if (*cli->cell.self && !cli->as_machine) /* Its administrator may be locked out. */
+        cli_act_as_machine(cli, true);
+    return clu_older_machines_check(cli->env, &cli->cell.roster, cli->cell.master_port, level);
 }
 
 /* The version of the leading clustermaster, if that has the level. Otherwise it is empty. */
 static CH_WAITS struct base_bytes version_with(struct cli *cli, uint32_t level)
 {
+    const struct ch_method *method =
+        &strata__chassis__v1__process__service.methods[STRATA__CHASSIS__V1__PROCESS__GET_VERSION];
     CLI_NAMES_PB(GetVersionRequest) request = STRATA__CHASSIS__V1__GET_VERSION_REQUEST__INIT;
     CLI_NAMES_PB(GetVersionReply) * reply;
 
-    if (base_status_drop(cli_master_call(cli, GET_VERSION, &request, CLI_CALL_MS, &reply)) !=
-            BASE_OK ||
+    if (base_status_drop(cli_master_call(cli, method, &request, CLI_CALL_MS, &reply)) != BASE_OK ||
         reply->level < level)
         return BASE_BYTES_EMPTY;
     return ch_bytes_of(reply->version);

@@ -13,15 +13,15 @@
  * arguments calls it itself. */
 struct base_status cli_level_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
-/* FAILED_PRECONDITION: the cluster runs, and is below the floor (chassis/floor.h). It asks the
- * clustermasters only if this host has no note of the level, and passes if they do not answer soon.
+/* FAILED_PRECONDITION: the cluster runs, and is below the floor (chassis/floor.h). Unless
+ * this host has a note of a higher level, it asks the clustermasters. It passes without an answer.
  * main.c calls this for every subcommand with CLI_CLUSTER. */
 struct base_status cli_floor_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 /* The same for the connected zones. One that does not answer is passed over. */
 struct base_status cli_zones_floor_check(struct cli *cli) CH_WAITS BASE_MUST_CHECK;
 
-/* Asks the process at an address for the highest feature level of its program. */
-struct base_status cli_process_level(struct cli *cli, const char *address,
-                                     uint32_t *level) CH_WAITS BASE_MUST_CHECK;
+/* As in clustermgr/older.h. On a machine, the command has only that machine's rights afterwards. */
+struct base_status cli_older_machines_check(struct cli *cli,
+                                            uint32_t level) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "chassis/version.h"
-#include "common/level.h"
 #include "common/paths.h"
 #include "plan.h"
 #include "strata/clustermgr/v1/survivor.strata.h"
@@ -15,17 +13,14 @@
 
 enum { CALL_S = 30, COPY_TRIES = 5, STOP_S = 60, POLL_MS = 100 };
 
-static CH_WAITS const char *agent_address(struct cli *cli, const char *machine)
-{
-    if (!cli->as_machine)
-        cli_act_as_machine(cli, true);
-    return base_arena_printf(&cli->arena, "%s:%d", cli_machine_find(cli, machine)->address,
-                             cli->cell.master_port + 1);
-}
-
 static CH_WAITS struct ch_client *agent_client(struct cli *cli, const char *machine)
 {
-    return ch_client_new(cli->env, agent_address(cli, machine), NULL);
+    const char *host = cli_machine_find(cli, machine)->address;
+
+    if (!cli->as_machine)
+        cli_act_as_machine(cli, true);
+    return ch_client_new(
+        cli->env, base_arena_printf(&cli->arena, "%s:%d", host, cli->cell.master_port + 1), NULL);
 }
 
 /* Every failure is FAILED_PRECONDITION, because the advice that cli_fail adds to other codes is for
@@ -43,27 +38,6 @@ static struct base_status failure_explain(struct base_status status, const char 
 
     base_status_free(&status);
     return explained;
-}
-
-struct base_status cli_hosts_check_level(struct cli *cli, const char *const *survivors,
-                                         size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const char *machine = survivors[i];
-        uint32_t level = 0;
-
-        if (cli_machine_is_here(cli, machine))
-            continue;
-        BASE_TRY(failure_explain(cli_process_level(cli, agent_address(cli, machine), &level),
-                                 "ask for the version of", machine));
-        if (level < ch_program_level())
-            return base_status_make(BASE_FAILED_PRECONDITION,
-                                    "machine %s runs an older release. On each host that survives, "
-                                    "install version %s, and run strata down, strata upgrade "
-                                    "offline and strata up. Then repeat this command",
-                                    machine, ch_version());
-    }
-    return BASE_STATUS_OK;
 }
 
 /* ---- copying a log ---- */

@@ -6,10 +6,6 @@
 
 #include "common/cli.h"
 
-/* Refuses if another host's programs are below this command's feature level, which the recovered
- * cluster will have. */
-struct base_status cli_hosts_check_level(struct cli *cli, const char *const *survivors,
-                                         size_t count) CH_WAITS BASE_MUST_CHECK;
 /* Copies a master's log from another host into DIR, and sets *copy to the copy's path. `directory`
  * is the log's path below its machine's directory. */
 struct base_status cli_hosts_copy_log(struct cli *cli, const char *machine, const char *directory,

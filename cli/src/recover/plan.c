@@ -14,6 +14,7 @@
 #include "clustermgr/credentials.h"
 #include "consensus/entry.h"
 #include "dialogue.h"
+#include "common/level.h"
 #include "hosts.h"
 #include "grpc/health/v1/health.strata.h"
 #include "txlayer/recovery.h"
@@ -403,7 +404,10 @@ struct base_status cli_recovery_plan(struct cli *cli, struct cli_recovery *plan)
 {
     BASE_TRY(kind_check(cli));
     BASE_TRY(survivors_find(cli, plan));
-    BASE_TRY(cli_hosts_check_level(cli, plan->master.survivors, plan->master.survivor_count));
+    if (cli_is_fleet(cli) && plan->master.survivor_count > 1) /* It cannot upgrade other hosts. */
+        BASE_TRY(base_status_wrap(cli_older_machines_check(cli, ch_program_level()),
+                                  "on each host that survives, first install this version, and run "
+                                  "strata down, strata upgrade offline and strata up"));
     BASE_TRY(master_find(cli, &plan->master));
     BASE_TRY(cli_recovery_logs_choose(cli, plan));
     /* With one master of each kind, the cluster has no other way to go on without a machine. */

@@ -12,6 +12,7 @@
 #include "clustermgr/older.h"
 #include "clustermgr/recover.h"
 #include "clustermgr/versions.h"
+#include "common/level.h"
 #include "old_cell.h"
 #include "zones/zones.h"
 
@@ -161,15 +162,6 @@ static CH_WAITS struct base_status zones_upgrade(struct cli *cli)
 
 /* ---- the callers ---- */
 
-/* A host that has been upgraded may run already. */
-static CH_WAITS struct base_status other_hosts_check(struct cli *cli)
-{
-    cli_act_as_machine(cli, true); /* Its administrator may be locked out. */
-    return base_status_wrap(clu_older_machines_check(cli->env, &cli->cell.roster,
-                                                     cli->cell.master_port, ch_program_level()),
-                            "first stop all machines of all zones");
-}
-
 static CH_WAITS struct base_status offline(struct cli *cli, bool yes)
 {
     struct zones_state state = zones_look(cli);
@@ -184,8 +176,9 @@ static CH_WAITS struct base_status offline(struct cli *cli, bool yes)
         return base_status_make(BASE_FAILED_PRECONDITION, "%s is running; first run strata down",
                                 what);
     BASE_TRY(ch_level_known("the cluster", state.highest, BASE_BYTES_EMPTY));
-    if (cli_is_fleet(cli))
-        BASE_TRY(other_hosts_check(cli));
+    if (cli_is_fleet(cli)) /* A host that has been upgraded may run already. */
+        BASE_TRY(base_status_wrap(cli_older_machines_check(cli, ch_program_level()),
+                                  "first stop all machines of all zones"));
     if (state.is_done) {
         printf("%s has feature level %u already; strata up starts it\n", what, state.highest);
         return BASE_STATUS_OK;

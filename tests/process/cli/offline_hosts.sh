@@ -85,7 +85,7 @@ echo "m2 and m3 are lost, and the command is of a later release"
 host_kill 2
 host_kill 3
 use "$next" 1
-refuses 'machine m4 runs an older release' recover cluster --lost m2,m3 --yes
+refuses 'still runs an older release' recover cluster --lost m2,m3 --yes
 stop 1 4
 upgrade "$next" 1 4
 boot "$next" 1 4

@@ -29,11 +29,11 @@ Test(levels, the_manual_has_the_table_of_the_code)
     FILE *page = fopen(SOURCE_DIR "/docs/operate/upgrade.md", "re");
 
     cr_assert(page);
-    cr_assert(!ch_level_find(0) && !ch_level_find(NEWEST_LEVEL + 1));
+    cr_assert(!ch_level_find(CH_LEVEL_FLOOR - 1) && !ch_level_find(NEWEST_LEVEL + 1));
     while (strcmp(line_of(page), "|feature level|releases|what the level enables|") != 0)
         continue;
     cr_assert_str_eq(line_of(page), "|---|---|---|");
-    for (uint32_t number = NEWEST_LEVEL; number > 0; number--) {
+    for (uint32_t number = NEWEST_LEVEL; number >= CH_LEVEL_FLOOR; number--) {
         const struct ch_level *level = ch_level_find(number);
 
         cr_assert(level && level->features, "chassis/src/env/levels.c lacks level %u", number);
@@ -42,30 +42,8 @@ Test(levels, the_manual_has_the_table_of_the_code)
 
         cr_assert(strcmp(line_of(page), row) == 0, "the page needs this row:\n%s", row);
     }
-    cr_assert_str_eq(line_of(page), "");
     fclose(page);
     base_arena_free(&arena);
-}
-
-/* A level's releases are written as "FIRST to LAST", and commits.txt has the newest first. */
-Test(levels, the_table_ends_with_the_last_release_of_each_level)
-{
-    FILE *commits = fopen(SOURCE_DIR "/tests/clients/released/commits.txt", "re");
-    char version[32], digits[8];
-    uint32_t above = NEWEST_LEVEL + 1;
-
-    cr_assert(commits);
-    cr_assert_eq(*line_of(commits), '#');
-    while (fscanf(commits, "%*s %31s %7s", version, digits) == 2) {
-        uint32_t number = (uint32_t)strtoul(digits, NULL, 10);
-        const char *releases = ch_level_find(number)->releases, *space = strrchr(releases, ' ');
-
-        if (number < above)
-            cr_assert_str_eq(space ? space + 1 : releases, version);
-        above = number;
-    }
-    cr_assert_eq(above, 1);
-    fclose(commits);
 }
 
 /* After a release, this fails until the floor has risen to that release's level. */
@@ -75,8 +53,10 @@ Test(levels, the_floor_is_the_level_of_the_previous_release)
 
     cr_assert(commits);
     cr_assert_eq(*line_of(commits), '#');
-    cr_assert_eq(ch_level_parse(base_bytes_str(strrchr(line_of(commits), ' ') + 1)),
-                 CH_LEVEL_FLOOR);
+    const char *release = line_of(commits);
+
+    cr_assert_eq(ch_level_parse(base_bytes_str(strrchr(release, ' ') + 1)), CH_LEVEL_FLOOR);
+    cr_assert(strstr(release, ch_level_find(CH_LEVEL_FLOOR)->releases), "%s", release);
     fclose(commits);
 }
 
