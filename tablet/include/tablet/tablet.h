@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "chassis/naming.h"
+#include "chassis/proto.h"
 #include "google/bigtable/v2/bigtable.pb-c.h"
 #include "google/bigtable/admin/v2/bigtable_table_admin.pb-c.h"
 
@@ -69,14 +70,12 @@ struct base_status tab_mutate_row(struct tab_client *client,
 struct base_status tab_mutate_rows(struct tab_client *client,
                                    const Google__Bigtable__V2__MutateRowsRequest *request,
                                    ch_time deadline) CH_WAITS BASE_MUST_CHECK;
-/* Not retried once a server may have acted: after UNAVAILABLE or DEADLINE_EXCEEDED the outcome is
- * unknown. */
-struct base_status tab_check_and_mutate(
-    struct tab_client *client, const Google__Bigtable__V2__CheckAndMutateRowRequest *request,
-    ch_time deadline, bool *matched) CH_WAITS BASE_MUST_CHECK;
-struct base_status tab_read_modify_write(
-    struct tab_client *client, const Google__Bigtable__V2__ReadModifyWriteRowRequest *request,
-    ch_time deadline, struct base_arena *arena, struct tab_row *row) CH_WAITS BASE_MUST_CHECK;
+/* Any unary method about one row, such as CheckAndMutateRow. It is not retried once a server may
+ * have acted: after UNAVAILABLE or DEADLINE_EXCEEDED the outcome is unknown. */
+struct base_status tab_call_once(struct tab_client *client, const struct ch_method *method,
+                                 struct base_bytes table, struct base_bytes row,
+                                 const void *request, ch_time deadline, struct base_arena *arena,
+                                 void **reply) CH_WAITS BASE_MUST_CHECK;
 /* Creates the table with these families, unless it exists. max_versions > 0 sets a garbage rule
  * that keeps so many versions. */
 struct tab_family_def {

@@ -398,55 +398,13 @@ struct base_status tab_mutate_rows(struct tab_client *client,
     return status;
 }
 
-struct base_status tab_check_and_mutate(
-    struct tab_client *client, const Google__Bigtable__V2__CheckAndMutateRowRequest *request,
-    ch_time deadline, bool *matched)
+struct base_status tab_call_once(struct tab_client *client, const struct ch_method *method,
+                                 struct base_bytes table, struct base_bytes row,
+                                 const void *request, ch_time deadline, struct base_arena *arena,
+                                 void **reply)
 {
-    struct base_arena arena = { 0 };
-    Google__Bigtable__V2__CheckAndMutateRowResponse *reply;
-    struct place place = { ch_bytes_of(request->table_name), ch_bytes_of(request->row_key) };
-    struct base_status status = call(client, DATA_METHOD(CHECK_AND_MUTATE_ROW), &place, request,
-                                     false, deadline, &arena, (void **)&reply);
-    if (!base_failed(status))
-        *matched = reply->predicate_matched;
-    base_arena_free(&arena);
-    return status;
-}
-
-static void flatten_row(const Google__Bigtable__V2__Row *from, struct base_arena *arena,
-                        struct tab_row *row)
-{
-    size_t count = 0;
-    for (size_t f = 0; f < from->n_families; f++)
-        for (size_t c = 0; c < from->families[f]->n_columns; c++)
-            count += from->families[f]->columns[c]->n_cells;
-    row->key = ch_bytes_of(from->key);
-    row->cells = BASE_NEW_ARRAY(arena, struct tab_cell, count);
-    row->cell_count = 0;
-    for (size_t f = 0; f < from->n_families; f++)
-        for (size_t c = 0; c < from->families[f]->n_columns; c++) {
-            const Google__Bigtable__V2__Column *column = from->families[f]->columns[c];
-            for (size_t i = 0; i < column->n_cells; i++)
-                row->cells[row->cell_count++] =
-                    (struct tab_cell){ .family = ch_bytes_of(from->families[f]->name),
-                                       .qualifier = ch_bytes_of(column->qualifier),
-                                       .value = ch_bytes_of(column->cells[i]->value),
-                                       .timestamp_us = column->cells[i]->timestamp_micros };
-        }
-}
-
-struct base_status tab_read_modify_write(
-    struct tab_client *client, const Google__Bigtable__V2__ReadModifyWriteRowRequest *request,
-    ch_time deadline, struct base_arena *arena, struct tab_row *row)
-{
-    Google__Bigtable__V2__ReadModifyWriteRowResponse *reply;
-    struct place place = { ch_bytes_of(request->table_name), ch_bytes_of(request->row_key) };
-    struct base_status status = call(client, DATA_METHOD(READ_MODIFY_WRITE_ROW), &place, request,
-                                     false, deadline, arena, (void **)&reply);
-    *row = (struct tab_row){ 0 };
-    if (!base_failed(status) && reply->row)
-        flatten_row(reply->row, arena, row);
-    return status;
+    struct place place = { .table = table, .row = row };
+    return call(client, method, &place, request, false, deadline, arena, reply);
 }
 
 /* ---- tables ---- */

@@ -13,6 +13,7 @@
 #include "metadata/metadata.h"
 #include "server/server.h"
 #include "strata/tablet/v1/tablet.strata.h"
+#include "row_calls.h"
 
 #define NAMES_ADDRESS "10.0.0.2:7000"
 
@@ -207,7 +208,7 @@ struct base_status cell_increment(struct tab_client *client, const char *row, co
     rule.column_qualifier = ch_data_str(qualifier);
     rule.rule_case = GOOGLE__BIGTABLE__V2__READ_MODIFY_WRITE_RULE__RULE_INCREMENT_AMOUNT;
     rule.increment_amount = amount;
-    struct base_status status = tab_read_modify_write(client, &request, deadline, &arena, &found);
+    struct base_status status = read_modify_write_row(client, &request, deadline, &arena, &found);
     if (!base_failed(status) && result && found.cell_count == 1 && found.cells[0].value.len == 8)
         *result = (int64_t)base_get_be64(found.cells[0].value.data);
     base_arena_free(&arena);
@@ -232,7 +233,7 @@ struct base_status cell_set_if_empty(struct tab_client *client, const char *row,
     set.family_name = ch_data_str("f");
     set.column_qualifier = ch_data_str("log");
     set.value = ch_data_of(value);
-    struct base_status status = tab_check_and_mutate(client, &request, deadline, &matched);
+    struct base_status status = check_and_mutate_row(client, &request, deadline, &matched);
     *was_empty = !matched;
     return status;
 }

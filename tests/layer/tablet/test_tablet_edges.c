@@ -2,6 +2,7 @@
 #include "google/longrunning/operations.strata.h"
 #include "model/ask.h"
 #include "placing/story.h"
+#include "row_calls.h"
 
 #define TEXT(...) base_arena_printf(&arena, __VA_ARGS__)
 #define OF_TABLE "{'tableName':'" CELL_TABLE "',"
@@ -92,7 +93,7 @@ static CH_WAITS void many_rules(void)
     struct tab_row row;
     struct base_buf shown = { 0 };
     for (int round = 0; round < 2; round++)
-        OK(tab_read_modify_write(client, request, ch_in(env, 60 * CH_S), &arena, &row));
+        OK(read_modify_write_row(client, request, ch_in(env, 60 * CH_S), &arena, &row));
     for (size_t i = 0; i < row.cell_count; i++)
         base_buf_printf(&shown, "%.*s:%.*s=%.*s ", BASE_FMT(row.cells[i].family),
                         BASE_FMT(row.cells[i].qualifier), BASE_FMT(row.cells[i].value));
@@ -105,7 +106,7 @@ static CH_WAITS void many_rules(void)
     request->rules = BASE_NEW_ARRAY(&arena, rule_t *, RULES);
     for (size_t i = 0; i < RULES; i++)
         request->rules[i] = one;
-    OK(tab_read_modify_write(client, request, ch_in(env, 60 * CH_S), &arena, &row));
+    OK(read_modify_write_row(client, request, ch_in(env, 60 * CH_S), &arena, &row));
     cr_assert_eq(row.cells[0].value.len, RULES * BYTES);
     cr_assert_str_eq(text, "f:a=33 f:b=2424 g:a=11 ");
 }
@@ -153,7 +154,7 @@ static void append_to(void *row)
     const char *json =
         TEXT(OF_TABLE "'rowKey':<%s>,'rules':[" APPEND("f", "a", "1") APPEND("f", "q", "2") "]}",
              (const char *)row);
-    OK(tab_read_modify_write(client, ask_parse("ReadModifyWriteRow", json, &arena),
+    OK(read_modify_write_row(client, ask_parse("ReadModifyWriteRow", json, &arena),
                              ch_in(env, 60 * CH_S), &arena, &reply));
     cr_assert(reply.cell_count == 2 && base_bytes_eq_str(reply.cells[0].value, "1"));
     cr_assert_eq(reply.cells[1].value.len, 1100001);

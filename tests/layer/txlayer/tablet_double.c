@@ -143,7 +143,7 @@ struct late {
     struct tablet_double *tablet;
     struct base_arena arena;
     ProtobufCMessage *request;
-    void (*run)(struct tablet_double *tablet, const void *request, uint64_t seed, bool *matched);
+    void (*run)(struct tablet_double *tablet, const void *request, uint64_t seed);
     ch_time when;
 };
 
@@ -151,18 +151,17 @@ static void come_late(void *arg)
 {
     CH_FIBER_ENTRY();
     struct late *late = arg;
-    bool matched;
     if (ch_sleep_until(late->tablet->world, late->when) == CH_TIMEOUT)
-        late->run(late->tablet, late->request, 0, &matched);
+        late->run(late->tablet, late->request, 0);
     base_arena_free(&late->arena);
     free(late);
 }
 
 /* A call with an effect. What its caller learns and what happened may differ. */
-static CH_WAITS struct base_status effect(
-    struct tab_client *client, const void *request, ch_time deadline,
-    void (*run)(struct tablet_double *tablet, const void *request, uint64_t seed, bool *matched),
-    bool *matched)
+static CH_WAITS struct base_status effect(struct tab_client *client, const void *request,
+                                          ch_time deadline,
+                                          void (*run)(struct tablet_double *tablet,
+                                                      const void *request, uint64_t seed))
 {
     struct tablet_double *tablet = client->tablet;
     struct base_status status = travel(client, deadline);
@@ -182,7 +181,7 @@ static CH_WAITS struct base_status effect(
     if (lost)
         return base_status_make(BASE_UNAVAILABLE, "tablet double: lost on its way");
     bool cut_short = chance(client, tablet->faults.lose_after);
-    run(tablet, request, cut_short ? dice(client, UINT32_MAX) | 1 : 0, matched);
+    run(tablet, request, cut_short ? dice(client, UINT32_MAX) | 1 : 0);
     status = travel(client, deadline);
     if (!base_failed(status) && cut_short)
         return base_status_make(BASE_UNAVAILABLE, "tablet double: the reply is lost");
@@ -210,34 +209,8 @@ void tab_client_free(struct tab_client *client)
     free(client);
 }
 
-static void run_check(struct tablet_double *tablet, const void *message, uint64_t seed,
-                      bool *matched)
-{
-    const Google__Bigtable__V2__CheckAndMutateRowRequest *request = message;
-    struct store_table *table =
-        store_table(&tablet->tables, ch_bytes_of(request->table_name), false);
-    struct store_row *row = store_row(table, ch_bytes_of(request->row_key), false);
-    struct base_arena arena = { 0 };
-    struct tab_row shown;
-    *matched = row && store_show(row, request->predicate_filter, &arena, &shown);
-    base_arena_free(&arena);
-    tablet->counts.refused += *matched;
-    if (!*matched && request->n_false_mutations)
-        store_mutate(table, ch_bytes_of(request->row_key), request->false_mutations,
-                     request->n_false_mutations);
-}
-
-struct base_status tab_check_and_mutate(
-    struct tab_client *client, const Google__Bigtable__V2__CheckAndMutateRowRequest *request,
-    ch_time deadline, bool *matched)
-{
-    client->tablet->counts.check_and_mutate++;
-    return effect(client, request, deadline, run_check, matched);
-}
-
 /* With a seed, some of the entries only. */
-static void run_mutate_rows(struct tablet_double *tablet, const void *message, uint64_t seed,
-                            bool *matched)
+static void run_mutate_rows(struct tablet_double *tablet, const void *message, uint64_t seed)
 {
     const Google__Bigtable__V2__MutateRowsRequest *request = message;
     struct store_table *table =
@@ -269,7 +242,6 @@ struct base_status tab_mutate_rows(struct tab_client *client,
                                    const Google__Bigtable__V2__MutateRowsRequest *request,
                                    ch_time deadline)
 {
-    bool matched;
     ch_time slow = client->tablet->faults.slow_rows;
     BASE_ASSERT(request->n_entries && request->n_entries <= 100000);
     if (slow)
@@ -284,7 +256,7 @@ struct base_status tab_mutate_rows(struct tab_client *client,
                                 "MutateRows to somebody");
     client->tablet->counts.mutate_rows++;
     client->tablet->counts.mutations += request->n_entries;
-    return effect(client, request, deadline, run_mutate_rows, &matched);
+    return effect(client, request, deadline, run_mutate_rows);
 }
 
 struct base_status tab_put_cells(struct tab_client *client, const struct tab_put *put,
@@ -302,8 +274,7 @@ struct base_status tab_put_cells(struct tab_client *client, const struct tab_put
     return tab_plain_put(client, &first, deadline);
 }
 
-static void run_drop(struct tablet_double *tablet, const void *message, uint64_t seed,
-                     bool *matched)
+static void run_drop(struct tablet_double *tablet, const void *message, uint64_t seed)
 {
     const Google__Bigtable__Admin__V2__DropRowRangeRequest *request = message;
     struct store_table *table = store_table(&tablet->tables, ch_bytes_of(request->name), false);
@@ -321,13 +292,12 @@ struct base_status tab_drop_prefix(struct tab_client *client, struct base_bytes 
 {
     Google__Bigtable__Admin__V2__DropRowRangeRequest request =
         GOOGLE__BIGTABLE__ADMIN__V2__DROP_ROW_RANGE_REQUEST__INIT;
-    bool matched;
     request.name = ch_data_of(table);
     request.target_case =
         GOOGLE__BIGTABLE__ADMIN__V2__DROP_ROW_RANGE_REQUEST__TARGET_ROW_KEY_PREFIX;
     request.row_key_prefix = ch_data_of(prefix);
     client->tablet->counts.drops++;
-    return effect(client, &request, deadline, run_drop, &matched);
+    return effect(client, &request, deadline, run_drop);
 }
 
 /* The double is a service without tablets. */

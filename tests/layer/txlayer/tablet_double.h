@@ -33,7 +33,7 @@ void tablet_double_plain_answers(struct tablet_double *tablet, bool plain);
 void tablet_double_cut(struct tablet_double *tablet, const void *node, bool cut);
 
 struct tablet_double_counts {
-    uint64_t check_and_mutate, mutate_rows, mutations, reads, rows_read, lates, refused, drops;
+    uint64_t mutate_rows, mutations, reads, rows_read, lates, drops;
 };
 struct tablet_double_counts tablet_double_counts(const struct tablet_double *tablet);
 /* Rows of a table, by the last part of its name; cells of one row. */

@@ -10,6 +10,7 @@
 #include "excused.h"
 #include "metadata/metadata_key.h"
 #include "seeds.h"
+#include "../row_calls.h"
 
 enum { KEYS = 24, WRITERS = 3, WAITING_MAX = 4 * KEYS, SEEDS = 6 };
 
@@ -210,7 +211,7 @@ static void writer_fiber(void *arg)
         struct tab_row found;
         request->row_key = ch_data_str(world.keys[row]);
         enum base_code code = base_status_drop(
-            tab_read_modify_write(client, request, ch_in(env, 2 * CH_S), &arena, &found));
+            read_modify_write_row(client, request, ch_in(env, 2 * CH_S), &arena, &found));
         excused_add("writes", code != BASE_OK, 1);
         if (code == BASE_OK)
             world.acknowledged[row] =

@@ -3,6 +3,7 @@
  * None of these faults destroys data, so no loss is excused. */
 #include "copies.h"
 #include "seeds.h"
+#include "../row_calls.h"
 
 #define NAMED "{'name':'" CELL_TABLE "'}"
 #define SET "[{'setCell':{'familyName':'f','timestampMicros':1000}}]"
@@ -42,13 +43,13 @@ static CH_WAITS struct base_status write_by(enum call call, ProtobufCBinaryData 
             WRITE(CHECK_AND_MUTATE_ROW, "'falseMutations':" SET);
         bool matched;
         request->row_key = key;
-        return tab_check_and_mutate(client, request, deadline, &matched);
+        return check_and_mutate_row(client, request, deadline, &matched);
     }
     Google__Bigtable__V2__ReadModifyWriteRowRequest *request =
         WRITE(READ_MODIFY_WRITE_ROW, "'rules':[{'familyName':'f','incrementAmount':1}]");
     struct tab_row row;
     request->row_key = key;
-    return tab_read_modify_write(client, request, deadline, &arena, &row);
+    return read_modify_write_row(client, request, deadline, &arena, &row);
 }
 
 static CH_WAITS void drop(int row)
