@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Three cells with authorities of their own become the zones of one system. A client's key counts in all of them, also when the zone
 # that made it is lost. A zone gets nothing of another but the transaction layer.   zones.sh STRATA
+tests=$(readlink -f "$(dirname "$0")/..")
 . "$(dirname "$0")/story.sh"
 story_begin 3
 
@@ -13,11 +14,17 @@ load_start "$net.1"
 writes_go_on
 
 step "a second zone and a witness"
-on 2 "$strata" cluster init --advertise "$net.2" --name south --zone-of north
+level=$(on 1 "$strata" upgrade status | grep -oP 'feature level \K\d+')
+"$tests/support/other-version" "${strata%/bin/*}" "$dir/old" 0.9.0 --level $((level - 1))
+on 2 "$dir/old/bin/strata" cluster init --advertise "$net.2" --name south --zone-of north
 on 3 "$strata" cluster init --advertise "$net.3" --name tower --zone-of north --witness
 context_join 3 anna
 context_join 2 anna
 refused 'north too' "$strata" zones connect south tower
+refused "south has feature level $((level - 1))" "$strata" zones connect north south tower
+on 2 "$strata" down --yes
+on 2 "$strata" upgrade offline --yes
+on 2 "$strata" up
 "$strata" zones connect north south tower
 voting() { "$strata" shards | tail -n +2 | tee shards && [ -s shards ] && ! grep -qvE '\(voter.*\(witness|\(witness.*\(voter' shards; }
 eventually voting

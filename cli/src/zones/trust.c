@@ -20,6 +20,7 @@ struct zone {
     const char *first; /* of its system; for a new zone, that of --zone-of */
     struct base_bytes authority;
     struct ch_roster roster;
+    struct cli_record record;
     struct base_bytes shards; /* the value of TXN_FIRST_SHARDS_NAME */
 };
 
@@ -63,6 +64,7 @@ static CH_WAITS struct base_status zone_ask(struct cli *cli, const char *context
     zone->name = cli->cell.cell;
     zone->first = count > 0 ? zones[0].name : zone->name;
     zone->roster = cli->cell.roster;
+    BASE_TRY(cli_record_read(cli, &zone->record));
     return cli_name_get(cli, base_arena_printf(&cli->arena, TXN_FIRST_SHARDS_NAME, zone->name),
                         &zone->shards);
 }
@@ -148,9 +150,13 @@ static CH_WAITS struct base_status same_check(struct cli *cli, const struct zone
 
 /* A zone that version 1.4.0 has created neither has a number of shards nor asks for one. Its
  * txservers would take the usual number, and look for each database in the wrong shard. */
-static struct base_status shards_check(struct cli *cli, const struct zone *zone,
-                                       const struct zone *first)
+static struct base_status fit_check(struct cli *cli, const struct zone *zone,
+                                    const struct zone *first)
 {
+    if (zone->record.level != first->record.level) /* They would index the same rows differently. */
+        return base_status_make(BASE_FAILED_PRECONDITION,
+                                "%s has feature level %u, but %s has %u; first upgrade and finish",
+                                zone->name, zone->record.level, first->name, first->record.level);
     if (zone->shards.len || !first->shards.len ||
         base_bytes_eq_str(first->shards, cli_decimal(&cli->arena, TXN_FIRST_SHARDS_USUAL)))
         return BASE_STATUS_OK;
@@ -171,7 +177,7 @@ struct base_status cli_zones_connect(struct cli *cli, int count, char **contexts
         BASE_TRY(system_check(zones, count, &zones[i]));
     BASE_TRY(first_find(zones, count, &first));
     for (int i = 0; i < count; i++)
-        BASE_TRY(shards_check(cli, &zones[i], first));
+        BASE_TRY(fit_check(cli, &zones[i], first));
     for (int i = 0; i < count; i++) {
         BASE_TRY(cli_cell_enter(cli, zones[i].dir));
         for (int k = 0; k < count; k++)
