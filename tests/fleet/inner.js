@@ -183,11 +183,11 @@ async function machines(servers, leader) {
 }
 
 async function zones(servers, leader) {
-  const shared = [JOIN, RENEW, CARRY, 'Roster/ListMasters', 'Names/(List|Watch|GetTime)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
+  const shared = [JOIN, RENEW, CARRY, 'Roster/ListMasters', 'Process/GetVersion', 'Names/(List|Watch|GetTime)', 'TxLayer/.*', 'Placement/.*', 'txserver Consensus/(Deliver|Join|GetGroup)'];
   await check("another zone's machine", () => sweep(servers, guests[0], 'PERMISSION_DENIED', anyOf(...shared)));
   await check('its administrator', () => sweep(servers, guests[1], 'PERMISSION_DENIED', anyOf(...shared, 'txserver Consensus/.*')));
   await check('a carrier gives them no more', async () =>
-    assert.strictEqual(await carried(connect(leader, guests[0]), 'Process/GetVersion'), 'PERMISSION_DENIED'));
+    assert.strictEqual(await carried(connect(leader, guests[0]), 'Process/ListTroubles'), 'PERMISSION_DENIED'));
   await check('they see only the names that they need', async () => {
     for (const prefix of ['', '/', '/south', '/south/settings', '/south/joins'])
       await expect('PERMISSION_DENIED', connect(leader, guests[0]), 'Names/List', { prefix });
