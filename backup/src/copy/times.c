@@ -5,9 +5,9 @@
  * ago" then lacks every write since the jump. */
 #include <inttypes.h>
 #include <sys/param.h>
-#include <time.h>
 
 #include "backup/backup.h"
+#include "base/calendar.h"
 
 enum {
     US_A_SECOND = 1000000,
@@ -18,10 +18,9 @@ enum {
 
 const char *bak_time_text(struct base_arena *arena, uint64_t us)
 {
-    time_t seconds = (time_t)(us / US_A_SECOND);
+    const struct tm utc = base_civil_time((int64_t)(us / US_A_SECOND));
     char text[40];
-    struct tm utc;
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &utc));
+    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &utc);
     if (us % US_A_SECOND)
         return base_arena_printf(arena, "%s.%06" PRIu64 "Z", text, us % US_A_SECOND);
     return base_arena_printf(arena, "%sZ", text);

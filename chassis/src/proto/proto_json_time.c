@@ -1,43 +1,13 @@
-/* proto_json_time.c: see proto_json.h. Days follow the proleptic Gregorian calendar, as in RFC
- * 3339.
- *
- * gmtime_r and timegm are no substitute. They count leap seconds if the machine's time zone does,
- * as right/UTC does, so a user's timestamp would shift by 27 seconds. With them a conversion also
- * takes about twice as long. */
+/* proto_json_time.c: see proto_json.h. */
 #include <stdio.h>
 
+#include "base/calendar.h"
 #include "proto_json.h"
 
-enum { NANOS_PER_SECOND = 1000000000, SECONDS_PER_DAY = 86400 };
+enum { NANOS_PER_SECOND = 1000000000 };
 static const int64_t TIMESTAMP_MIN = -62135596800; /* 0001-01-01T00:00:00Z */
 static const int64_t TIMESTAMP_MAX = 253402300799; /* 9999-12-31T23:59:59Z */
 static const int64_t DURATION_MAX = 315576000000;  /* 10,000 years */
-
-static bool is_leap(int64_t year)
-{
-    return (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-}
-
-static int days_in_month(int64_t year, int month)
-{
-    static const int days[] = { 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31 };
-    return days[month - 1] + (month == 2 && is_leap(year));
-}
-
-/* Days from 1970-01-01 to the first day of a year >= 1. */
-static int64_t days_before_year(int64_t year)
-{
-    int64_t y = year - 1;
-    return y * 365 + y / 4 - y / 100 + y / 400 - 719162;
-}
-
-static int64_t days_before_month(int64_t year, int month)
-{
-    int64_t days = 0;
-    for (int m = 1; m < month; m++)
-        days += days_in_month(year, m);
-    return days;
-}
 
 /* ".500", ".123456" or nothing: three, six or nine digits, as few as hold it. Returns the
  * length. */
@@ -58,22 +28,9 @@ bool ch__timestamp_to_text(int64_t seconds, int32_t nanos, char text[CH__TIME_TE
     if (seconds < TIMESTAMP_MIN || seconds > TIMESTAMP_MAX || nanos < 0 ||
         nanos >= NANOS_PER_SECOND)
         return false;
-    int64_t since_year_1 = seconds - TIMESTAMP_MIN;
-    int64_t days = since_year_1 / SECONDS_PER_DAY + TIMESTAMP_MIN / SECONDS_PER_DAY;
-    int of_day = (int)(since_year_1 % SECONDS_PER_DAY);
-    int64_t year = 1970 + days / 366;
-    if (days < 0)
-        year = 1970 + days / 365 - 1;
-    if (year < 1)
-        year = 1;
-    while (days_before_year(year + 1) <= days)
-        year++;
-    int64_t day = days - days_before_year(year);
-    int month = 1;
-    while (day >= days_in_month(year, month))
-        day -= days_in_month(year, month++);
-    const int64_t parts[] = { month, day + 1, of_day / 3600, of_day / 60 % 60, of_day % 60 };
-    char *at = ch__put_digits(text, (uint64_t)year, 4);
+    const struct tm utc = base_civil_time(seconds);
+    const int parts[] = { utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec };
+    char *at = ch__put_digits(text, (uint64_t)utc.tm_year + 1900, 4);
     for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
         *at = "--T::"[i];
         at = ch__put_digits(at + 1, (uint64_t)parts[i], 2);
@@ -143,11 +100,9 @@ bool ch_timestamp_from_text(struct base_bytes text, int64_t *seconds, int32_t *n
         !take_digits(&text, 2, ':', &minute) || !take_digits(&text, 2, 0, &second) ||
         !take_fraction(&text, nanos) || !take_offset(&text, &offset))
         return false;
-    if (year < 1 || month < 1 || month > 12 || day < 1 || day > days_in_month(year, month) ||
-        hour > 23 || minute > 59 || second > 59)
+    if (year < 1 || !base_date_exists(year, month, day) || hour > 23 || minute > 59 || second > 59)
         return false;
-    int64_t days = days_before_year(year) + days_before_month(year, month) + day - 1;
-    *seconds = days * SECONDS_PER_DAY + hour * 3600 + minute * 60 + second - offset;
+    *seconds = base_midnight(year, month, day) + hour * 3600 + minute * 60 + second - offset;
     return *seconds >= TIMESTAMP_MIN && *seconds <= TIMESTAMP_MAX;
 }
 

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <math.h>
 #include <strings.h>
-#include <time.h>
 
+#include "base/calendar.h"
 #include "chassis/base64.h"
 
 #define DIGITS "0123456789"
@@ -264,12 +264,10 @@ static bool clock_take(const char **at, int *seconds, int32_t *nanos)
 
 static bool midnight_of(int year, int month, int day, int64_t *seconds)
 {
-    struct tm date = { .tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day };
-    time_t midnight = timegm(&date); /* which makes March of February 30 */
-    bool exists = date.tm_mon == month - 1 && date.tm_mday == day;
+    bool exists = base_date_exists(year, month, day);
 
     if (exists)
-        *seconds = midnight;
+        *seconds = base_midnight(year, month, day);
     return exists;
 }
 

@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/calendar.h"
 #include "base/codec.h"
 
 static const int64_t SECOND_US = 1000000, YEAR_10000_S = 253402300800;
@@ -94,9 +94,9 @@ void console__time_put(struct base_buf *out, int64_t us)
 {
     time_t seconds = us / SECOND_US - (us % SECOND_US < 0);
     int fraction = (int)((us % SECOND_US + SECOND_US) % SECOND_US);
-    struct tm civil;
+    const struct tm civil = base_civil_time(seconds);
 
-    if (seconds >= YEAR_10000_S || !gmtime_r(&seconds, &civil)) {
+    if (seconds >= YEAR_10000_S) {
         base_buf_printf(out, "%" PRId64, us);
         return;
     }

@@ -2,9 +2,9 @@
 #include "bill.h"
 
 #include <math.h>
-#include <time.h>
 #include <uthash.h>
 
+#include "base/calendar.h"
 #include "chassis/usage.h"
 
 typedef Strata__Chassis__V1__Account account;
@@ -155,11 +155,11 @@ static void account_add(struct billing *b, const account *a)
 static void day_begin(struct billing *b, console__day *const *days, size_t count, bool by_month)
 {
     time_t midnight = (time_t)days[0]->day * DAY_S;
-    struct tm date;
-    gmtime_r(&midnight, &date);
+    const struct tm date = base_civil_time(midnight);
     strftime(b->period, sizeof(b->period), by_month ? "%Y-%m" : "%Y-%m-%d", &date);
-    date.tm_mon++; /* the same day of the next month is this month's length away */
-    b->month_s = (double)(timegm(&date) - midnight);
+    /* The same day of the next month is this month's length away. */
+    b->month_s =
+        (double)(base_midnight(date.tm_year + 1900, date.tm_mon + 2, date.tm_mday) - midnight);
     b->shared_ns = b->weight = 0;
     for (size_t i = 0; i < count && days[i]->day == days[0]->day; i++)
         for (size_t k = 0; k < days[i]->n_accounts; k++) {

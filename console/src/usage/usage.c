@@ -1,6 +1,5 @@
 /* usage.c: reads the ledger, the prices and the quotas of a cell. See console/usage.h. */
-#include <time.h>
-
+#include "base/calendar.h"
 #include "bill.h"
 #include "chassis/quota.h"
 
@@ -32,14 +31,16 @@ static struct base_status day_parse(ProtobufCBinaryData given, bool last, struct
     char again[16] = "";
     if (given.len == 0)
         return BASE_STATUS_OK;
-    if (strptime(text, format, &date) && timegm(&date) >= 0)
+    if (strptime(text, format, &date) && date.tm_year >= 70 &&
+        base_date_exists(date.tm_year + 1900, date.tm_mon + 1, date.tm_mday))
         strftime(again, sizeof(again), format, &date);
     if (strcmp(again, text) != 0)
         return base_status_make(
             BASE_INVALID_ARGUMENT,
             "\"%s\" is neither a day such as 2026-12-24 nor a month such as 2026-12", text);
-    date.tm_mon += month && last;
-    *day = (uint32_t)(timegm(&date) / DAY_S) - (month && last);
+    int64_t midnight =
+        base_midnight(date.tm_year + 1900, date.tm_mon + 1 + (month && last), date.tm_mday);
+    *day = (uint32_t)(midnight / DAY_S) - (month && last);
     return BASE_STATUS_OK;
 }
 
@@ -48,10 +49,9 @@ static struct base_status days_choose(struct ch_env *env,
                                       struct base_arena *arena,
                                       Strata__Queryapi__V1__ReadLedgerRequest *read)
 {
-    struct tm date;
     read->last_day = (uint32_t)(ch_wall_us(env) / 1000000 / DAY_S);
     BASE_TRY(day_parse(request->to, true, arena, &read->last_day));
-    gmtime_r(&(time_t){ (time_t)read->last_day * DAY_S }, &date);
+    const struct tm date = base_civil_time((int64_t)read->last_day * DAY_S);
     read->first_day = read->last_day + 1 - (uint32_t)date.tm_mday;
     BASE_TRY(day_parse(request->from, false, arena, &read->first_day));
     return read->first_day <= read->last_day

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 
+#include "base/calendar.h"
 #include "time_bridge.h"
 
 enum { FIRST_DAY = -719162, LAST_DAY = 2932896, EFFORT_ELEMENT = 512, EFFORT_ZONE = 512 };
@@ -18,14 +19,8 @@ struct sql_value sql_moment(struct sql_work *work, enum sql_kind kind, __int128 
 
 struct sql_value sql_date(struct sql_work *work, int64_t year, int64_t month, int64_t day)
 {
-    if (year >= 1 && year <= 9999 && month >= 1 && month <= 12 && day >= 1 && day <= 31) {
-        struct tm civil = { .tm_year = (int)year - 1900,
-                            .tm_mon = (int)month - 1,
-                            .tm_mday = (int)day };
-        int64_t us = timegm(&civil) * SQL_SECOND_US;
-        if (civil.tm_mday == day)
-            return sql_moment(work, SQL_DATE, us);
-    }
+    if (year >= 1 && year <= 9999 && base_date_exists(year, month, day))
+        return sql_moment(work, SQL_DATE, base_midnight(year, month, day) * SQL_SECOND_US);
     return SQL_ERROR(work, "Invalid date: %lld-%lld-%lld", (long long)year, (long long)month,
                      (long long)day);
 }
@@ -34,16 +29,12 @@ struct sql_value sql_date(struct sql_work *work, int64_t year, int64_t month, in
 
 struct tm sql_civil(int64_t us)
 {
-    struct tm civil;
-    time_t seconds = sql_floor_div(us, SQL_SECOND_US);
-    BASE_ASSERT(gmtime_r(&seconds, &civil) != NULL);
-    return civil;
+    return base_civil_time(sql_floor_div(us, SQL_SECOND_US));
 }
 
 int64_t sql_month_start(int64_t year, int64_t month)
 {
-    struct tm civil = { .tm_year = (int)year - 1900, .tm_mon = (int)month - 1, .tm_mday = 1 };
-    return timegm(&civil) * SQL_SECOND_US;
+    return base_midnight(year, month, 1) * SQL_SECOND_US;
 }
 
 int64_t sql_week_start(int64_t us, int weekday)

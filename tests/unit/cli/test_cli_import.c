@@ -1,5 +1,7 @@
 /* A number or time is read in each usual spelling and in no doubtful one, and duplicate keys are
  * found even when few of them fit in memory. */
+#include <stdlib.h>
+
 #include "chassis/sim.h"
 #include "import/duplicates.h"
 #include "data/spelling.h"
@@ -59,6 +61,7 @@ Test(spelling, times)
                           "1776105000",  "2026-04-13 18:30 CET", "2026-04-13 13:00 pm",
                           "2026-04-13T", "13/13/2026",           "2026" };
 
+    setenv("TZ", "right/Europe/Berlin", true); /* In it, the C library counts leap seconds. */
     for (size_t i = 0; i < sizeof(same) / sizeof(*same); i++)
         reads(CLI_AS_TIMESTAMP, false, same[i], "2026-04-13T18:30:00Z");
     for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)

@@ -19,8 +19,10 @@ static void expect(const char *query, const char *wanted)
               "%.300s\n  got    %.400s\n  wanted %s", query, got, wanted);
 }
 
+/* The machine's time zone has no effect, although in this one the C library counts leap seconds. */
 Test(sql_language, cases)
 {
+    setenv("TZ", "right/Europe/Berlin", true);
     bed_init(&bed);
     char *rest = bed_read(&bed.arena, "tests/unit/sql/cases.txt");
     for (char *line, *query = NULL; (line = strsep(&rest, "\n")); query = line)
