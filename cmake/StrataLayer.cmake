@@ -57,6 +57,7 @@ function(strata_daemon name)
     target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/src)
   endif()
   target_link_libraries(${name} PRIVATE ${A_DEPS})
+  target_link_options(${name} PRIVATE LINKER:--push-state,--no-as-needed,${STRATA_FIRST_LIBRARIES},--pop-state)
   if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64") # 200 KB less for each process to read; binutils 2.40 lacks it on arm64
     target_link_options(${name} PRIVATE -Wl,-z,pack-relative-relocs)
   endif()

@@ -21,8 +21,9 @@ foreach(language C CXX)
     set(CMAKE_${language}_CREATE_STATIC_LIBRARY "rm -f <TARGET> && \"${CMAKE_${language}_COMPILER_AR}\" qcs <TARGET> <OBJECTS>")
   endif()
 endforeach()
-# This option is for code that takes longer to optimize than to run. A sanitized build needs the optimizer, to leave out checks.
-set(STRATA_UNOPTIMIZED $<$<AND:$<CONFIG:RelWithDebInfo>,$<NOT:$<BOOL:${STRATA_SANITIZE}>>>:-O0>)
+# The first option is for code that takes longer to optimize than to run. The second is for the little code in which all tests spend their time.
+set(STRATA_UNOPTIMIZED $<$<CONFIG:RelWithDebInfo>:-O0>)
+set(STRATA_OPTIMIZED $<$<CONFIG:RelWithDebInfo>:-O2>)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 add_compile_definitions(_GNU_SOURCE)
@@ -107,6 +108,12 @@ endforeach()
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CRITERION IMPORTED_TARGET criterion) # only tests need it
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
+# At each start, the dynamic linker looks up 16,000 symbols in up to 95 libraries, in their order on the linker's command line.
+# These four define three quarters of them. With them in front, a short command takes a fifth less time.
+list(GET GRPC_LINK_LIBRARIES 0 libgrpc)
+list(GET CRYPTO_LINK_LIBRARIES 0 libcrypto)
+set(STRATA_FIRST_LIBRARIES ${libgrpc},${libcrypto},-lstdc++,-lc)
+add_link_options(LINKER:--as-needed) # Debian's gcc does this by itself, but others load every library that the command line names.
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)

@@ -9,6 +9,7 @@ if(MOLD) # Debian 13's mold cannot read the linker scripts of GCC 16.
 endif()
 if(MOLD_WORKS)
   set(CMAKE_LINKER_TYPE MOLD)
+  add_link_options(LINKER:${STRATA_FIRST_LIBRARIES}) # Unlike ld, mold keeps just those that later objects need.
 else() # A test lists its doubles in any order, and ld searches a library only once unless it is in a group.
   foreach(rule CMAKE_C_LINK_EXECUTABLE CMAKE_CXX_LINK_EXECUTABLE)
     string(REPLACE "<LINK_LIBRARIES>" "-Wl,--start-group <LINK_LIBRARIES> -Wl,--end-group" ${rule} "${${rule}}")

@@ -45,12 +45,12 @@ async function parallel(items, width, fn) {
     while (next < items.length) await fn(items[next++]);
   }));
 }
-// until([what,] holds): asks until `holds` gives something true, and returns that.
+// until([what,] holds): asks until `holds` gives something true, and returns that. Most questions start a process, so the pauses grow.
 async function until(what, holds = what) {
-  for (const end = Date.now() + 90000; ; await sleep(50)) {
+  for (const began = Date.now(); ; await sleep(50 + Math.min((Date.now() - began) / 10, 450))) {
     const result = await holds();
     if (result) return result;
-    assert(Date.now() < end, `never true: ${what}`);
+    assert(Date.now() < began + 90000, `never true: ${what}`);
   }
 }
 // A port of 127.0.0.1 for a server that takes long to start. A connection to it is left in TIME_WAIT, so for a minute

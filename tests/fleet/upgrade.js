@@ -123,15 +123,19 @@ const stage = (name, work) => check(name, async () => {
   return loads.map(load => longestPause(load, began)).join(', ');
 });
 
-async function changeTo(version, ...args) {
+async function changeTo(version, args, afterFirstZone = () => {}) {
   for (const zone of zones) {
     const [program, words, options] = cluster.command(zone.number, ['upgrade', ...args]);
     await execute(program, words, { ...options, gid: UPGRADE_GID }).catch(error => assert.fail(error.message + error.stdout));
     const processes = (await zone.strata('upgrade', 'status')).trim().split('\n').slice(1, -1);
     const others = processes.filter(line => line.split(/ +/)[2] !== version);
     assert(processes.length > 0 && others.length === 0, `not at ${version}: ${others.join('; ')}`);
+    if (ZONES && zone === zones[0]) await afterFirstZone();
   }
 }
+
+// The other zones run the release, whose machines tell no other zone their version.
+const finishIsRefused = () => assert.rejects(zones[0].strata('upgrade', 'finish', '--yes'), /of (south|tower) still runs an older release/);
 
 // Counts the TCP connections that `strata upgrade` begins on the first host. Those of the daemons grow with the time that the upgrade takes.
 const connections = {
@@ -156,15 +160,15 @@ async function main() {
   cluster.programs = path.dirname(NEW_STRATA);
   const NEW = commandVersion();
 
-  await stage(`from ${OLD} to ${NEW}`, () => changeTo(NEW, NEW_PACKAGE, '--watch', '0'));
+  await stage(`from ${OLD} to ${NEW}`, () => changeTo(NEW, [NEW_PACKAGE, '--watch', '0'], finishIsRefused));
   await check("the release's inner keys answer before the finish", () => documents.verifyInnerKeys(first));
   await stage("back, and checked by the release's command", async () => {
-    await changeTo(OLD, 'rollback');
+    await changeTo(OLD, ['rollback']);
     cluster.programs = oldPrograms;
   });
   cluster.programs = path.dirname(NEW_STRATA);
   await connections.startCounting();
-  await stage('forward again', () => changeTo(NEW, NEW_PACKAGE, '--watch', '0'));
+  await stage('forward again', () => changeTo(NEW, [NEW_PACKAGE, '--watch', '0']));
   await check('the upgrade keeps its connections between two surveys', async () => {
     const opened = await connections.count();
     assert(opened > 0 && opened < CONNECTIONS_MAX, `${opened} connections were opened`);

@@ -21,10 +21,10 @@ refuses() {
 entities() { "$strata" gql "SELECT * FROM $1" --json 2>/dev/null | sed 's/, "__types__": {[^{}]*}//g' | paste -sd ' '; }
 # soon 'PATTERN' COMMAND…: the command's output, with single spaces, comes to have the pattern. Else the test ends.
 soon() {
-  local wanted=$1 text end=$((SECONDS + 60))
+  local wanted=$1 text end=$((SECONDS + 60)) tenths=1
   shift
   until text=$("$strata" "$@" 2>&1 | tr -s ' '); grep -E -m1 -e "$wanted" <<<"$text"; do
     ((SECONDS < end)) || { fail "strata $*: never \"$wanted\" in: $text"; exit 1; }
-    sleep 0.2
+    sleep 0.$((tenths += tenths < 6)) # Each try starts processes.
   done
 }

@@ -24,6 +24,9 @@ if(TARGET backup_core AND TARGET clustermgr_core AND TARGET blockstore_core AND 
            one_kind_of_fault a_seed_is_one_run an_acknowledged_write_that_is_not_there_is_found a_disk_that_lies_about_sync_is_found
            a_machine_that_is_cut_off_costs_others_seconds wrong_clocks_in_a_swarm_of_faults reads_at_followers_in_a_swarm_of_faults
            a_late_write_* a_replay_* two_of_three_machines_are_lost one_of_two_machines_is_lost the_only_machine_has_a_damaged_log)
+  if(TEST sim_cell.answers_agree_with_the_model) # It is the longest by far. If it started last, it would end alone.
+    set_tests_properties(sim_cell.answers_agree_with_the_model PROPERTIES COST 1000000)
+  endif()
   target_compile_definitions(sim_cell PRIVATE CELL_JOBS_DIR="${CMAKE_SOURCE_DIR}/jobs")
   target_include_directories(sim_cell PRIVATE ${model})
   target_link_options(sim_cell PRIVATE LINKER:--wrap=ch_process_each LINKER:--wrap=tab_put_cells LINKER:--wrap=bak__ends_chunk)
