@@ -1,6 +1,8 @@
 /* calendar.c: see base/calendar.h. */
 #include "base/calendar.h"
 
+#include "base/status.h"
+
 enum { DAY_S = 86400, DAYS_IN_400_YEARS = 146097, DAYS_FROM_YEAR_1_TO_1970 = 719162, THURSDAY = 4 };
 
 static int64_t floor_div(int64_t a, int64_t b)
@@ -41,7 +43,7 @@ int64_t base_midnight(int64_t year, int64_t month, int64_t day)
 struct tm base_civil_time(int64_t seconds)
 {
     int64_t days = floor_div(seconds, DAY_S);
-    int of_day = (int)(seconds - days * DAY_S);
+    int of_day = (int)((seconds % DAY_S + DAY_S) % DAY_S);
     /* An estimate by the mean length of a year can be one too high, so this begins below it. */
     int64_t year = 1969 + floor_div(days * 400, DAYS_IN_400_YEARS);
     while (days_before_year(year + 1) <= days)
@@ -59,4 +61,12 @@ struct tm base_civil_time(int64_t seconds)
         .tm_wday = (int)((days % 7 + 7 + THURSDAY) % 7),
         .tm_yday = of_year,
     };
+}
+
+const char *base_time_text(struct base_arena *arena, const char *format, int64_t seconds)
+{
+    const struct tm utc = base_civil_time(seconds);
+    char text[64];
+    BASE_ASSERT(strftime(text, sizeof(text), format, &utc) > 0);
+    return base_arena_strdup(arena, text);
 }

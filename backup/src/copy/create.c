@@ -7,8 +7,8 @@
 #include <bsd/sys/queue.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "base/calendar.h"
 #include "chassis/background.h"
 #include "chassis/levels.h"
 #include "chassis/naming.h"
@@ -443,10 +443,7 @@ static CH_WAITS struct base_status write_manifest(struct creating *c, struct bas
 /* Names sort by time. Two backups may begin in the same millisecond. */
 static const char *new_name(struct ch_env *env, struct base_arena *arena, int64_t now_us)
 {
-    time_t seconds = (time_t)(now_us / 1000000);
-    char text[32];
-    struct tm utc;
-    strftime(text, sizeof(text), "%Y-%m-%dT%H-%M-%S", gmtime_r(&seconds, &utc));
+    const char *text = base_time_text(arena, "%Y-%m-%dT%H-%M-%S", now_us / 1000000);
     return base_arena_printf(arena, "%s-%03dZ-%04" PRIx64, text, (int)(now_us / 1000 % 1000),
                              ch_random_below(env, 1 << 16));
 }

@@ -18,9 +18,7 @@ enum {
 
 const char *bak_time_text(struct base_arena *arena, uint64_t us)
 {
-    const struct tm utc = base_civil_time((int64_t)(us / US_A_SECOND));
-    char text[40];
-    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &utc);
+    const char *text = base_time_text(arena, "%FT%T", (int64_t)(us / US_A_SECOND));
     if (us % US_A_SECOND)
         return base_arena_printf(arena, "%s.%06" PRIu64 "Z", text, us % US_A_SECOND);
     return base_arena_printf(arena, "%sZ", text);

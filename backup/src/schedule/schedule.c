@@ -1,9 +1,8 @@
 /* schedule.c: see backup/schedule.h. */
 #include "backup/schedule.h"
 
-#include <time.h>
-
 #include "base/backoff.h"
+#include "base/calendar.h"
 
 enum { RETRY_S = 60, RETRY_MAX_S = 128 * 60, SKEW_S = 60 };
 
@@ -67,12 +66,9 @@ size_t bak_warnings(const struct bak_plan *plan, int64_t now_s, struct base_aren
                       : record->failures ? "every attempt fails"
                                          : "no backup has started; see strata why " BAK_SCHEDULER
                                            "/0";
-    time_t good_s = record->good_s ? record->good_s : plan->schedule->set_s;
-    struct tm utc = { 0 };
-    char since[40];
+    int64_t good_s = record->good_s ? record->good_s : plan->schedule->set_s;
+    const char *since = base_time_text(arena, "%FT%TZ", good_s);
     size_t count = 0;
-    gmtime_r(&good_s, &utc);
-    strftime(since, sizeof(since), "%Y-%m-%dT%H:%M:%SZ", &utc);
     if (bak_is_overdue(plan, now_s))
         warnings[count++] = (struct bak_warning){
             base_arena_printf(arena, "backups: no good backup since %s", since), why

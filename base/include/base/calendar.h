@@ -5,8 +5,9 @@
 #ifndef BASE_CALENDAR_H
 #define BASE_CALENDAR_H
 
-#include <stdint.h>
 #include <time.h>
+
+#include "base/arena.h"
 
 /* Months and days count from 1. */
 bool base_date_exists(int64_t year, int64_t month, int64_t day);
@@ -15,5 +16,7 @@ bool base_date_exists(int64_t year, int64_t month, int64_t day);
 int64_t base_midnight(int64_t year, int64_t month, int64_t day);
 /* What gmtime gives, but without the name of a zone. */
 struct tm base_civil_time(int64_t seconds);
+/* `format` is strftime's. Its result is not empty, and has at most 63 bytes. */
+const char *base_time_text(struct base_arena *arena, const char *format, int64_t seconds);
 
 #endif

@@ -1,9 +1,8 @@
 /* bundle.c: strata support-bundle writes one archive with what a bug report needs. */
 #include "bundle.h"
 
-#include <time.h>
-
 #include "archive.h"
+#include "base/calendar.h"
 #include "redact.h"
 #include "zones/zones.h"
 
@@ -194,20 +193,12 @@ static CH_WAITS void bundle_collect(struct cli_bundle *bundle)
     base_buf_free(&bundle->missing);
 }
 
-static const char *top_name(struct cli *cli, time_t now)
-{
-    char name[sizeof("strata-support-20270108T104000Z")] = "strata-support";
-    struct tm utc;
-
-    strftime(name, sizeof(name), "strata-support-%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
-    return base_arena_strdup(&cli->arena, name);
-}
-
 static CH_WAITS int bundle_write(struct cli *cli, const struct cli_args *args)
 {
     time_t now = ch_wall_us(cli->env) / 1000000;
     struct cli_bundle bundle = { .cli = cli,
-                                 .top = top_name(cli, now),
+                                 .top = base_time_text(&cli->arena, "strata-support-%Y%m%dT%H%M%SZ",
+                                                       now),
                                  .zone = "",
                                  .deadline = ch_in(cli->env, CLI_BUNDLE_S * CH_S) };
     const char *path =

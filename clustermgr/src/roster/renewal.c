@@ -1,8 +1,7 @@
 /* renewal.c: see clustermgr/renewal.h. */
 #include "clustermgr/renewal.h"
 
-#include <time.h>
-
+#include "base/calendar.h"
 #include "chassis/rotation.h"
 #include "clustermgr/credentials.h"
 #include "pb.h"
@@ -18,16 +17,6 @@ static int64_t now_s(struct ch_env *env)
     return ch_wall_us(env) / 1000000;
 }
 
-static const char *time_text(int64_t seconds, struct base_arena *arena)
-{
-    char text[32] = "?";
-    struct tm parts;
-
-    if (gmtime_r(&(time_t){ seconds }, &parts))
-        strftime(text, sizeof(text), "%FT%TZ", &parts);
-    return base_arena_strdup(arena, text);
-}
-
 /* Completes a sentence whose subject is the certificate. NULL: it is valid now. */
 static const char *why_invalid(struct ch_env *env, const struct ch_certificate_facts *facts,
                                struct base_arena *arena)
@@ -39,8 +28,8 @@ static const char *why_invalid(struct ch_env *env, const struct ch_certificate_f
         return NULL;
     return base_arena_printf(arena, "%s %s, and this host's clock says %s",
                              expired ? "expired at" : "is not valid before",
-                             time_text(expired ? facts->until : facts->from, arena),
-                             time_text(now, arena));
+                             base_time_text(arena, "%FT%TZ", expired ? facts->until : facts->from),
+                             base_time_text(arena, "%FT%TZ", now));
 }
 
 static bool is_master_of(const struct ch_holder *holder, const struct clu__own *own)

@@ -1,8 +1,7 @@
 /* location.c: see location.h. */
 #include "location.h"
 
-#include <time.h>
-
+#include "base/calendar.h"
 #include "export_folder.h"
 
 static const char scheme[] = "gs://";
@@ -43,11 +42,7 @@ struct base_status qry_location_of(const char *dir, struct base_bytes url, struc
 
 const char *qry_location_name(int64_t now_us, struct base_arena *arena)
 {
-    time_t seconds = (time_t)(now_us / 1000000);
-    struct tm utc;
-    char name[64];
-    gmtime_r(&seconds, &utc);
-    strftime(name, sizeof(name), "%Y-%m-%dT%H:%M:%S", &utc);
+    const char *name = base_time_text(arena, "%FT%T", now_us / 1000000);
     return base_arena_printf(arena, "%s_%05d", name, (int)(now_us % 1000000 / 10));
 }
 

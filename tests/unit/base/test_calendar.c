@@ -50,3 +50,12 @@ Test(calendar, months_and_days_out_of_range)
                     cr_assert(false, "year %d, month %d, day %d", year, month, day);
             }
 }
+
+Test(calendar, a_text_ignores_the_time_zone)
+{
+    struct base_arena arena = { 0 };
+    setenv("TZ", "right/Europe/Berlin", 1);
+    tzset();
+    cr_assert_str_eq(base_time_text(&arena, "%FT%TZ", 1500000000), "2017-07-14T02:40:00Z");
+    base_arena_free(&arena);
+}

@@ -1,9 +1,9 @@
 /* automated.c: a table's automated backup policy (backup.h). It makes an ordinary backup as soon as
  * the table is whole, and then one a day. All clusters share their data, so one of them gets it. */
 #include <inttypes.h>
-#include <time.h>
 
 #include "backup.h"
+#include "base/calendar.h"
 #include "chassis/clock.h"
 #include "chassis/event.h"
 #include "chassis/version.h"
@@ -78,12 +78,9 @@ static ProtobufCBinaryData choose_cluster(const policy_t *policy,
 static const char *backup_id(const table_meta *table, int64_t now_us, struct base_arena *arena)
 {
     struct base_bytes id = tab_name_id(ch_bytes_of(table->name));
-    time_t seconds = now_us / TAB_SECOND_US;
-    struct tm day;
-    gmtime_r(&seconds, &day);
-    return base_arena_printf(arena, "auto.%.*s.%" PRIu64 ".%04d%02d%02d",
-                             (int)MIN(id.len, TABLE_ID_SHOWN), (const char *)id.data, table->id,
-                             day.tm_year + 1900, day.tm_mon + 1, day.tm_mday);
+    return base_arena_printf(arena, "auto.%.*s.%" PRIu64 ".%s", (int)MIN(id.len, TABLE_ID_SHOWN),
+                             (const char *)id.data, table->id,
+                             base_time_text(arena, "%Y%m%d", now_us / TAB_SECOND_US));
 }
 
 static CH_WAITS struct base_status begin(struct tab_admin *admin, const table_meta *table,
