@@ -109,7 +109,7 @@ pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CRITERION IMPORTED_TARGET criterion) # only tests need it
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 # At each start, the dynamic linker looks up 16,000 symbols in up to 95 libraries, in their order on the linker's command line.
-# These four define three quarters of them. With them in front, a short command takes a fifth less time.
+# These four define three quarters of them. With them in front, it searches half as many libraries.
 list(GET GRPC_LINK_LIBRARIES 0 libgrpc)
 list(GET CRYPTO_LINK_LIBRARIES 0 libcrypto)
 set(STRATA_FIRST_LIBRARIES ${libgrpc},${libcrypto},-lstdc++,-lc)
