@@ -13,7 +13,7 @@
 
 #include "chassis/sim.h"
 #include "entity/rows.h"
-#include "ties.h"
+#include "stream.h"
 
 enum {
     PAGE_MIN = 32,
@@ -28,30 +28,6 @@ enum {
 };
 
 #define HIDDEN_KINDS BASE_BYTES_LIT("__Stat_") /* begin so */
-
-/* The page behind a stream's own, which another fiber reads meanwhile. */
-struct prefetch {
-    struct qry_walk *walk; /* NULL: there is none */
-    struct ch_gather fiber;
-    struct base_arena arena;
-    struct txn_scan scan; /* borrows from the stream's page */
-    struct txn_page page;
-    struct base_status status;
-};
-
-struct qry_stream {
-    struct base_bytes prefix;
-    struct base_arena arena; /* of the page */
-    struct txn_row *rows;
-    size_t count, at, page;
-    size_t stood, stood_at; /* rows of the page that the walk stood at; the last one, and 1 */
-    bool started, more;
-    bool cut_short;       /* what follows the page is costly to read, or known to have rows */
-    struct base_buf next; /* with `more`: everything on this side of it was seen */
-    size_t fetched;       /* rows of all pages */
-    struct qry_ties ties; /* its plan is NULL unless the scan reverses ties */
-    struct prefetch ahead;
-};
 
 /* ---- opening ---- */
 
@@ -112,7 +88,7 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
 void qry_walk_close(struct qry_walk *walk)
 {
     for (size_t i = 0; i < walk->plan->scan_count; i++) {
-        struct prefetch *ahead = &walk->streams[i].ahead;
+        struct qry_prefetch *ahead = &walk->streams[i].ahead;
         if (ahead->walk) {
             ch_gate_stop(&ahead->fiber.gate);
             base_status_free(&ahead->status);
@@ -127,24 +103,6 @@ void qry_walk_close(struct qry_walk *walk)
 }
 
 /* ---- streams ---- */
-
-/* Of the row at which the stream stands. */
-static struct base_bytes current_suffix(const struct qry_stream *stream)
-{
-    struct base_bytes key = stream->rows[stream->at].key;
-    return base_bytes(key.data + stream->prefix.len, key.len - stream->prefix.len);
-}
-
-static struct base_bytes join(struct base_arena *arena, struct base_bytes prefix,
-                              struct base_bytes suffix, bool and_zero)
-{
-    uint8_t *out = base_arena_alloc(arena, prefix.len + suffix.len + 1);
-    memcpy(out, prefix.data, prefix.len);
-    if (suffix.len)
-        memcpy(out + prefix.len, suffix.data, suffix.len);
-    out[prefix.len + suffix.len] = 0;
-    return base_bytes(out, prefix.len + suffix.len + and_zero);
-}
 
 /* Of all rows in the stream's range, if it has an ancestor: in its prefix, or in bounds on
  * paths. */
@@ -180,14 +138,14 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     scan.no_timestamps = walk->takes_plain;
     if (scan.bulk && walk->takes_plain && !walk->maker.self && !stream->ties.plan)
         scan.limit *= PLAIN_PAGE_FACTOR;
-    scan.start = join(arena, stream->prefix, plan->lower, false);
+    scan.start = qry_key_join(arena, stream->prefix, plan->lower, false);
     scan.end = plan->unbounded ? qry_prefix_end(arena, stream->prefix)
-                               : join(arena, stream->prefix, plan->upper, false);
+                               : qry_key_join(arena, stream->prefix, plan->upper, false);
     if (walk->at.kind == QRY_EDGE_AT) {
         if (is_hidden(walk, target)) /* such a query always ascends */
             target = qry_prefix_end(arena, HIDDEN_KINDS);
         struct base_bytes edge =
-            join(arena, stream->prefix, target, plan->reverse != walk->at.after);
+            qry_key_join(arena, stream->prefix, target, plan->reverse != walk->at.after);
         if (!plan->reverse && base_bytes_cmp(edge, scan.start) > 0)
             scan.start = edge;
         if (plan->reverse && base_bytes_cmp(edge, scan.end) < 0)
@@ -257,7 +215,7 @@ static void prefetch_main(void *arg)
 {
     CH_FIBER_ENTRY();
     struct qry_stream *stream = arg;
-    struct prefetch *ahead = &stream->ahead;
+    struct qry_prefetch *ahead = &stream->ahead;
     ahead->status = read_page(ahead->walk, stream, &ahead->scan, &ahead->arena, &ahead->page);
 }
 
@@ -265,7 +223,7 @@ static void prefetch_main(void *arg)
  * its snapshot, so it makes one call at a time. */
 static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
 {
-    struct prefetch *ahead = &stream->ahead;
+    struct qry_prefetch *ahead = &stream->ahead;
     if (!walk->is_long || walk->maker.self || walk->read->locks || !stream->more ||
         stream->count == 0 || stream->page < page_max(walk))
         return;
@@ -283,7 +241,7 @@ static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
 
 static CH_WAITS struct base_status take_prefetched(struct qry_walk *walk, struct qry_stream *stream)
 {
-    struct prefetch *ahead = &stream->ahead;
+    struct qry_prefetch *ahead = &stream->ahead;
     ch_gather_wait(&ahead->fiber);
     ahead->walk = NULL;
     BASE_TRY(ahead->status);
@@ -306,16 +264,6 @@ struct base_status qry_walk_read_version(struct qry_walk *walk, uint64_t *versio
         return qry_read_version(walk->request, walk->read, version);
     *version = qry_version_of(&row);
     return BASE_STATUS_OK;
-}
-
-static bool before_target(const struct qry_walk *walk, struct base_bytes suffix)
-{
-    if (walk->at.kind != QRY_EDGE_AT)
-        return false;
-    int order = base_bytes_cmp(suffix, base_buf_bytes(&walk->at.suffix));
-    if (walk->plan->reverse)
-        order = -order;
-    return order < 0 || (order == 0 && walk->at.after);
 }
 
 /* Pages are large where the walk stands at most rows, and small where it jumps over many: in a
@@ -387,8 +335,8 @@ static bool must_pause(struct qry_walk *walk, struct qry_stream *stream)
 
 static bool is_passed_over(const struct qry_walk *walk, const struct qry_stream *stream)
 {
-    struct base_bytes suffix = current_suffix(stream);
-    return before_target(walk, suffix) || is_hidden(walk, suffix);
+    struct base_bytes suffix = qry_stream_suffix(stream);
+    return qry_walk_has_passed(walk, suffix) || is_hidden(walk, suffix);
 }
 
 /* Moves the stream to its first row beyond the walk's edge. *found false: there is none, or the
@@ -430,7 +378,7 @@ static CH_WAITS struct base_status agree(struct qry_walk *walk, bool *found)
         struct base_status status = seek(walk, stream, found);
         if (base_failed(status) || !*found)
             return status;
-        struct base_bytes suffix = current_suffix(stream);
+        struct base_bytes suffix = qry_stream_suffix(stream);
         bool there = agreeing > 0 && base_bytes_eq(suffix, match);
         agreeing = there ? agreeing + 1 : 1;
         match = suffix;
@@ -438,7 +386,7 @@ static CH_WAITS struct base_status agree(struct qry_walk *walk, bool *found)
             move_to(walk, suffix, false);
     }
     for (size_t i = 0; count > 1 && i < count; i++)
-        BASE_ASSERT(base_bytes_eq(current_suffix(&walk->streams[i]), match));
+        BASE_ASSERT(base_bytes_eq(qry_stream_suffix(&walk->streams[i]), match));
     return BASE_STATUS_OK;
 }
 
@@ -526,7 +474,7 @@ size_t qry_walk_take_plain(struct qry_walk *walk, size_t most, const struct txn_
     stream->stood += count;
     stream->stood_at += count;
     walk->rows += count;
-    move_to(walk, current_suffix(stream), true);
+    move_to(walk, qry_stream_suffix(stream), true);
     return count;
 }
 
@@ -639,7 +587,8 @@ struct base_status qry_walk_count(struct qry_walk *walk, size_t most)
     scan.count_only = scan.keys_only = true;
     scan.descending = false;
     if (walk->plan->query->kind.len == 0) {
-        struct base_bytes hidden = join(&stream->arena, stream->prefix, HIDDEN_KINDS, false);
+        struct base_bytes hidden =
+            qry_key_join(&stream->arena, stream->prefix, HIDDEN_KINDS, false);
         struct base_bytes behind = qry_prefix_end(&stream->arena, hidden);
         struct txn_scan before = scan;
         before.end = base_bytes_cmp(hidden, scan.end) < 0 ? hidden : scan.end;

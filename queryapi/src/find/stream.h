@@ -1,0 +1,69 @@
+/* stream.h: what the parts of a walk (scan.h) share. A stream is one scan of the plan, with a page
+ * of its rows. */
+#ifndef QUERYAPI_STREAM_H
+#define QUERYAPI_STREAM_H
+
+#include "scan.h"
+#include "ties.h"
+
+/* The page behind a stream's own, which another fiber reads meanwhile. */
+struct qry_prefetch {
+    struct qry_walk *walk; /* NULL: there is none */
+    struct ch_gather fiber;
+    struct base_arena arena;
+    struct txn_scan scan; /* borrows from the stream's page */
+    struct txn_page page;
+    struct base_status status;
+};
+
+struct qry_stream {
+    struct base_bytes prefix;
+    struct base_arena arena; /* of the page */
+    struct txn_row *rows;
+    size_t count, at, page;
+    size_t stood, stood_at; /* rows of the page that the walk stood at; the last one, and 1 */
+    bool started, more;
+    bool cut_short;       /* what follows the page is costly to read, or known to have rows */
+    struct base_buf next; /* with `more`: everything on this side of it was seen */
+    size_t fetched;       /* rows of all pages */
+    struct qry_ties ties; /* its plan is NULL unless the scan reverses ties */
+    struct qry_prefetch ahead;
+};
+
+/* Returns the suffix of a row of the stream's page. */
+static inline struct base_bytes qry_stream_suffix_at(const struct qry_stream *stream, size_t at)
+{
+    struct base_bytes key = stream->rows[at].key;
+    return base_bytes(key.data + stream->prefix.len, key.len - stream->prefix.len);
+}
+
+/* The same for the row at which the stream stands. */
+static inline struct base_bytes qry_stream_suffix(const struct qry_stream *stream)
+{
+    return qry_stream_suffix_at(stream, stream->at);
+}
+
+/* With `and_zero`, the result is the least key behind the joined one. */
+static inline struct base_bytes qry_key_join(struct base_arena *arena, struct base_bytes prefix,
+                                             struct base_bytes suffix, bool and_zero)
+{
+    uint8_t *out = base_arena_alloc(arena, prefix.len + suffix.len + 1);
+    memcpy(out, prefix.data, prefix.len);
+    if (suffix.len)
+        memcpy(out + prefix.len, suffix.data, suffix.len);
+    out[prefix.len + suffix.len] = 0;
+    return base_bytes(out, prefix.len + suffix.len + and_zero);
+}
+
+/* Whether the suffix lies behind the walk's edge. */
+static inline bool qry_walk_has_passed(const struct qry_walk *walk, struct base_bytes suffix)
+{
+    if (walk->at.kind != QRY_EDGE_AT)
+        return false;
+    int order = base_bytes_cmp(suffix, base_buf_bytes(&walk->at.suffix));
+    if (walk->plan->reverse)
+        order = -order;
+    return order < 0 || (order == 0 && walk->at.after);
+}
+
+#endif
