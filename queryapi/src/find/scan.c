@@ -1,7 +1,7 @@
 /* scan.c: see scan.h. A stream is one scan of the plan, with a page of its rows. With one stream,
  * every row that is its entity's first is a result. With several, the walk moves to the farthest
  * suffix that a stream stands at, until all stand at the same one. What lies between is not read
- * when it is more than a page.
+ * when it is more than a page. Where one stream is sparse, the others are read by key (by_key.c).
  *
  * The edge `at` is how far the walk has come: every result on this side of it was returned. A page
  * without rows, among what was deleted, moves it too. So a walk can pause at the end of any page,
@@ -16,13 +16,12 @@
 #include "stream.h"
 
 enum {
-    PAGE_MIN = 32,
     PAGE_MAX = 4000,
     PLAIN_PAGE_FACTOR = 4,
     COUNT_PAGE_FIRST = 1000,
     JOIN_PAGE_MAX = 1000,
+    GUIDE_GROWTH = 8,     /* of a page whose rows have named the keys of another stream */
     JOIN_ROWS_MAX = 4000, /* that all streams of a join hold, unless these are very many */
-    FEW = 32,             /* rows that cost less than another page, about */
     LOOK_ROWS = 64,       /* of a page that is fetched for walk->look_pages */
     STEPS_A_LOOK = 64     /* at the clock */
 };
@@ -81,7 +80,8 @@ void qry_walk_open(struct qry_walk *walk, struct qry_request *request, struct qr
         walk->streams[i].prefix = plan->scans[i].prefix;
         if (plan->scans[i].reverses_ties)
             walk->streams[i].ties = (struct qry_ties){ request, read, plan, plan->scans[i].prefix };
-        walk->streams[i].page = jumps(plan) && walk->page > PAGE_MIN ? PAGE_MIN : walk->page;
+        walk->streams[i].page =
+            jumps(plan) && walk->page > QRY_PAGE_MIN ? QRY_PAGE_MIN : walk->page;
     }
 }
 
@@ -160,7 +160,7 @@ static size_t page_max(const struct qry_walk *walk)
     if (scans == 1)
         return walk->page;
     return ch_sim_threshold(walk->request->server->env, "queryapi rows of a join's page", 2,
-                            MAX(PAGE_MIN, MIN(JOIN_ROWS_MAX / scans, JOIN_PAGE_MAX)));
+                            MAX(QRY_PAGE_MIN, MIN(JOIN_ROWS_MAX / scans, JOIN_PAGE_MAX)));
 }
 
 static void take_page(struct qry_walk *walk, struct qry_stream *stream, const struct txn_page *page)
@@ -173,6 +173,7 @@ static void take_page(struct qry_walk *walk, struct qry_stream *stream, const st
     walk->fetched += page->count;
     stream->more = page->more;
     base_buf_set(&stream->next, page->next);
+    stream->by_key.page = stream->by_key.has_guided = false;
 }
 
 static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_stream *stream,
@@ -192,12 +193,22 @@ static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_s
 static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_stream *stream,
                                          struct txn_value *version)
 {
+    struct txn_page page = { .common.unread = true };
+    bool by_key = false;
     base_arena_reset(&stream->arena);
+    BASE_TRY(qry_stream_read_keys(walk, stream, &page, &by_key));
+    if (by_key) {
+        BASE_ASSERT(!version); /* That comes with the first page, which is scanned. */
+        take_page(walk, stream, &page);
+        stream->by_key.page = true;
+        stream->cut_short = false;
+        return BASE_STATUS_OK;
+    }
+    stream->by_key.since_scan = stream->by_key.in_vain = 0;
     struct txn_scan scan = range_left(walk, stream);
     scan.mapping = stream->started ? NULL : walk->mapping;
     scan.common = version ? qry_version_key().key : BASE_BYTES_EMPTY;
     scan.with_ended = version != NULL;
-    struct txn_page page = { .common.unread = true };
     struct base_arena *arena = scan.mapping ? walk->request->arena : &stream->arena;
     if (base_bytes_cmp(scan.start, scan.end) < 0)
         BASE_TRY(read_page(walk, stream, &scan, arena, &page));
@@ -225,7 +236,7 @@ static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
 {
     struct qry_prefetch *ahead = &stream->ahead;
     if (!walk->is_long || walk->maker.self || walk->read->locks || !stream->more ||
-        stream->count == 0 || stream->page < page_max(walk))
+        stream->count == 0 || stream->page < page_max(walk) || qry_stream_is_dense(walk, stream))
         return;
     struct base_bytes next = base_bytes_dup(&stream->arena, base_buf_bytes(&stream->next));
     ahead->scan = range_left(walk, stream);
@@ -271,12 +282,17 @@ struct base_status qry_walk_read_version(struct qry_walk *walk, uint64_t *versio
 static void choose_page(const struct qry_walk *walk, struct qry_stream *stream)
 {
     size_t most = page_max(walk);
-    if (stream->count == 0)
+    if (stream->count == 0 || stream->by_key.page)
         return;
-    if (stream->stood * FEW >= stream->count)
+    size_t used = stream->by_key.has_guided ? stream->count : stream->stood;
+    stream->by_key.scanned += stream->count;
+    stream->by_key.used += used;
+    if (stream->by_key.has_guided && !qry_read_is_recorded(walk->read))
+        stream->page = MIN(stream->page * GUIDE_GROWTH, most);
+    else if (used * QRY_FEW >= stream->count)
         stream->page = stream->page * 2 < most ? stream->page * 2 : most;
-    else if (stream->page > PAGE_MIN)
-        stream->page = stream->page / 4 > PAGE_MIN ? stream->page / 4 : PAGE_MIN;
+    else if (stream->page > QRY_PAGE_MIN)
+        stream->page = stream->page / 4 > QRY_PAGE_MIN ? stream->page / 4 : QRY_PAGE_MIN;
 }
 
 static void move_to(struct qry_walk *walk, struct base_bytes suffix, bool after)

@@ -6,6 +6,20 @@
 #include "scan.h"
 #include "ties.h"
 
+enum {
+    QRY_PAGE_MIN = 32,
+    QRY_FEW = 32, /* rows that cost less than another page, about */
+};
+
+/* What a stream of a join has learnt about the others (by_key.c). */
+struct qry_by_key {
+    size_t scanned, used; /* rows of its past scans; those of them that the walk had a use for */
+    bool page;            /* its page was read by key */
+    bool has_guided;      /* its page has named keys of another stream */
+    size_t keys;          /* that it has read in all */
+    size_t since_scan, in_vain; /* keys since its last scan, and since a read found a row */
+};
+
 /* The page behind a stream's own, which another fiber reads meanwhile. */
 struct qry_prefetch {
     struct qry_walk *walk; /* NULL: there is none */
@@ -28,6 +42,7 @@ struct qry_stream {
     size_t fetched;       /* rows of all pages */
     struct qry_ties ties; /* its plan is NULL unless the scan reverses ties */
     struct qry_prefetch ahead;
+    struct qry_by_key by_key;
 };
 
 /* Returns the suffix of a row of the stream's page. */
@@ -65,5 +80,21 @@ static inline bool qry_walk_has_passed(const struct qry_walk *walk, struct base_
         order = -order;
     return order < 0 || (order == 0 && walk->at.after);
 }
+
+/* How many more results the caller is likely to take. */
+static inline size_t qry_walk_results_left(const struct qry_walk *walk)
+{
+    size_t results = walk->rows / walk->plan->scan_count;
+    return results < walk->page ? walk->page - results : walk->page;
+}
+
+/* ---- by_key.c ---- */
+
+/* Whether the walk has passed over most rows that the stream has scanned. */
+bool qry_stream_is_dense(const struct qry_walk *walk, const struct qry_stream *stream);
+/* Makes the stream's next page by reading keys, if that is cheaper than a scan. The page is in the
+ * stream's arena, and has only the rows that can be results. *made false: the caller scans. */
+struct base_status qry_stream_read_keys(struct qry_walk *walk, struct qry_stream *stream,
+                                        struct txn_page *page, bool *made) CH_WAITS BASE_MUST_CHECK;
 
 #endif

@@ -101,6 +101,8 @@ void implicit_transaction_check(const struct model_checker *of, struct ds_api *a
     w->query.projected_count = 0;
     if (model_pick(&w->model, 2))
         w->query = (struct model_query){ .name_space = "", .kind = "K" };
+    else if (model_pick(&w->model, 2))
+        model_make_join(&w->model, &w->query);
     bool read_only = model_pick(&w->model, 4) == 0;
 
     if (read_all(w, api, read_only, &reading)) {

@@ -14,6 +14,8 @@ static const char *const shortcuts[] = {
     "queryapi page prefetched",
     "queryapi page of a join prefetched",
     "queryapi join read a bulk page",
+    "queryapi join read by key",
+    "queryapi join read by key in a transaction",
     "queryapi batch of a long walk",
     "queryapi first rows decided in a batch",
     "queryapi end found by looking ahead",
