@@ -17,6 +17,23 @@ struct base_run_row {
     int64_t timestamp_us;
 };
 
+/* Names a prefix of keys, so that a scan can pass over all but the first key with each prefix. */
+struct base_prefix_rule {
+    size_t skip;              /* The prefix has at least so many bytes. 0: there is no rule. */
+    struct base_bytes marker; /* It ends with the first such bytes behind those. May be empty. */
+};
+
+/* The result is empty if the key is too short, or lacks the marker. */
+static inline struct base_bytes base_prefix_of(struct base_prefix_rule rule, struct base_bytes key)
+{
+    if (rule.skip == 0 || key.len < rule.skip)
+        return BASE_BYTES_EMPTY;
+    const uint8_t *at = key.data + rule.skip;
+    if (rule.marker.len > 0)
+        at = memmem(at, key.len - rule.skip, rule.marker.data, rule.marker.len);
+    return at ? base_bytes(key.data, (size_t)(at - key.data) + rule.marker.len) : BASE_BYTES_EMPTY;
+}
+
 /* The length of the common prefix of two strings of `len` bytes, which is at least `at`. */
 static inline size_t base_run_shared(const uint8_t *a, const uint8_t *b, size_t at, size_t len)
 {

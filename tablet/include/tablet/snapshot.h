@@ -10,6 +10,7 @@
 #ifndef TABLET_SNAPSHOT_H
 #define TABLET_SNAPSHOT_H
 
+#include "base/run.h"
 #include "tablet/tablet.h"
 
 struct tab_snapshot_read {
@@ -54,6 +55,9 @@ struct tab_run_read {
     uint32_t key_skip, value_skip; /* leading bytes to leave out; a shorter value becomes empty */
     bool no_timestamps;            /* the run's are 0 */
     size_t skipped_max; /* rows without such a cell, after which the part ends; 0: no limit */
+    /* Behind each of its rows, the run may lack rows with the same prefix. With such a rule the
+     * read may be reversed. The run then descends, and `next` is where the rest ends. */
+    struct base_prefix_rule distinct;
 };
 struct tab_run {
     struct base_bytes rows; /* base/run.h; nobody has checked the bytes */

@@ -132,7 +132,7 @@ static CH_WAITS const page_t *fetch(struct tab_client *client, page_read *op,
     struct ch_combined call = { .op = &op->base,
                                 .bytes = op->keys.len + op->start.len + op->end.len,
                                 .deadline = ch_context_deadline(deadline),
-                                .apart = op->bulk,
+                                .apart = op->bulk || op->distinct_skip,
                                 .arena = arena };
     enum base_code code = ask(server, op, &call);
     const page_t *page = code == BASE_OK ? call.result : NULL;
@@ -199,7 +199,7 @@ bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read 
                       const struct tab_run_read *wanted, ch_time deadline, struct base_arena *arena,
                       struct tab_run *run)
 {
-    BASE_ASSERT(!read->key_count && !read->reversed);
+    BASE_ASSERT(!read->key_count && (!read->reversed || wanted->distinct.skip));
     page_read op = page_read_of(read);
     op.count = op.run = true;
     op.value_min = ch_data_of(wanted->value_min);
@@ -207,8 +207,11 @@ bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read 
     op.value_skip = wanted->value_skip;
     op.no_timestamps = wanted->no_timestamps;
     op.skipped_max = wanted->skipped_max;
+    op.distinct_skip = (uint32_t)wanted->distinct.skip;
+    op.distinct_marker = ch_data_of(wanted->distinct.marker);
     bool too_large = false;
-    const page_t *page = fetch(client, &op, read->start, deadline, arena, &too_large);
+    struct base_bytes first = read->reversed ? tab_key_before(arena, read->end) : read->start;
+    const page_t *page = fetch(client, &op, first, deadline, arena, &too_large);
     if (page)
         *run = (struct tab_run){ ch_bytes_of(page->rows), page->cells, page->skipped,
                                  ch_bytes_of(page->next) };

@@ -158,18 +158,31 @@ static struct walk walk_begin(struct double_store *store, const char *database,
     return walk;
 }
 
+static bool has_changed(const struct double_row *row, uint64_t since, uint64_t timestamp)
+{
+    const struct version *version = version_at(row, timestamp);
+    return version && version->timestamp > since;
+}
+
 /* Takes as many rows as the limits allow. */
 static struct base_status fill_page(struct double_store *store, const char *database,
-                                    const struct txn_scan *scan, struct base_arena *arena,
-                                    struct txn_page *page)
+                                    const struct txn_scan *scan, struct draws *draws,
+                                    struct base_arena *arena, struct txn_page *page)
 {
-    struct base_bytes last = BASE_BYTES_EMPTY;
+    static const struct version key_alone = { .found = true };
+    struct base_bytes last = BASE_BYTES_EMPTY, prefix = BASE_BYTES_EMPTY;
     size_t bytes = 0, looked = 0;
     for (struct walk walk = walk_begin(store, database, scan, arena); walk.row; walk_on(&walk)) {
         const struct version *version = version_at(walk.row, page->read_at);
         struct base_bytes key = walk.key;
         if (scan->group.len)
             check_group(walk.row, scan->group);
+        if (prefix.len && base_bytes_starts_with(key, prefix) && !draw_one_in(draws, 64))
+            continue;
+        if (scan->changed_since) {
+            bool is_listed = has_changed(walk.row, scan->changed_since, page->read_at);
+            version = is_listed || draw_one_in(draws, 64) ? &key_alone : nullptr;
+        }
         if (store->looks_max && looked++ == store->looks_max) {
             page->more = true;
             page->next = next_after(arena, scan, last);
@@ -193,6 +206,7 @@ static struct base_status fill_page(struct double_store *store, const char *data
         page->rows[page->count++] =
             (struct txn_row){ base_bytes_dup(arena, key), base_bytes_dup(arena, value),
                               version->timestamp };
+        prefix = base_prefix_of(scan->distinct, key);
         bytes += scan->count_only ? 0 : key.len + value.len;
     }
     return BASE_STATUS_OK;
@@ -236,14 +250,15 @@ static struct base_status draw_page(struct double_store *store, const char *data
     struct base_bytes cut = draw_cut(store, database, scan, draws, arena);
     if (cut.len)
         *(scan->descending ? &part.start : &part.end) = cut;
-    BASE_TRY(fill_page(store, database, &part, arena, page));
+    BASE_TRY(fill_page(store, database, &part, draws, arena, page));
     if (cut.len && !page->more) {
         page->more = true;
         page->next = cut;
     }
     /* Like the txserver, the double mostly does not look behind a full page. */
     bool full = scan->limit && page->count == scan->limit && !draws->off;
-    bool exact = (!scan->bulk && !scan->count_only) || draw_one_in(draws, 2);
+    bool exact =
+        (!scan->bulk && !scan->count_only && !scan->distinct.skip) || draw_one_in(draws, 2);
     if (full && exact && (page->more || !draw_one_in(draws, 4))) {
         page->more = true;
         page->next = next_after(arena, scan, page->rows[page->count - 1].key);
@@ -281,6 +296,10 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     draws_mix(&draws, scan->start);
     draws_mix(&draws, scan->end);
     BASE_TRY(draw_page(store, database, scan, &draws, arena, page));
+    page->has_changes =
+        scan->changed_since && scan->changed_since <= page->read_at && !draw_one_in(&draws, 8);
+    if (scan->changed_since && !page->has_changes)
+        page->count = page->more = 0;
     *(scan->count_only ? &store->counted : &store->scanned) += page->count;
     store->bulk_rows += scan->bulk ? page->count : 0;
     read_along(store, database, scan, &draws, arena, page);

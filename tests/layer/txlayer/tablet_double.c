@@ -9,6 +9,7 @@
 #include "chassis/proto.h"
 #include "chassis/sim.h"
 #include "../../../tablet/src/client/put_plain.h"
+#include "../../../tablet/src/client/rowset.h"
 #include "../../../tablet/src/client/snapshot_plain.h"
 #include "tablet/drop.h"
 #include "tablet/split.h"
@@ -493,9 +494,12 @@ static bool add_to_run(void *self, const struct tab_row *row)
     const struct tab_cell *cell = row->cells;
     struct tab_run *run = maker->run;
     struct base_bytes key = base_bytes_dup(maker->arena, row->key);
+    struct base_bytes prefix = base_prefix_of(wanted->distinct, maker->last);
+    if (prefix.len && base_bytes_starts_with(key, prefix) && !draw_one_in(maker->draws, 16))
+        return true;
     if (run->count == maker->read->rows_max || run->skipped == wanted->skipped_max ||
         maker->bytes >= maker->read->bytes || row->cell_count > 1 || cell->qualifier.len) {
-        run->next = key;
+        run->next = maker->read->reversed ? tab_key_after(maker->arena, key) : key;
         return false;
     }
     if (base_bytes_cmp(cell->value, wanted->value_min) < 0) {
@@ -526,9 +530,10 @@ bool tab_snapshot_run(struct tab_client *client, const struct tab_snapshot_read 
     struct tab_snapshot_read all = *read;
     if (client->tablet->faults.no_runs || draw_one_in(maker.draws, 8))
         return false;
-    struct base_bytes end = draw_cut(client->tablet, read, arena);
+    struct base_bytes end =
+        read->reversed ? BASE_BYTES_EMPTY : draw_cut(client->tablet, read, arena);
     all.end = end.len ? end : read->end;
-    all.rows_max += wanted->skipped_max;
+    all.rows_max = wanted->distinct.skip ? 0 : read->rows_max + wanted->skipped_max;
     *run = (struct tab_run){ 0 };
     enum base_code code =
         base_status_drop(tab_snapshot_rows(client, &all, deadline, add_to_run, &maker));

@@ -12,7 +12,7 @@
 #ifndef TXLAYER_TXLAYER_H
 #define TXLAYER_TXLAYER_H
 
-#include "base/bytes.h"
+#include "base/run.h"
 #include "chassis/naming.h"
 
 struct txn_client;
@@ -99,8 +99,8 @@ struct txn_mapping {
  *
  * A caller may rely on two things about `next`. It is never empty, and lies beyond the beginning of
  * the range, so every page makes progress. And a page of `limit` rows ends right behind its last
- * row, unless the scan is `bulk` or `count_only`. So a transaction conflicts with no more than it
- * has asked for. */
+ * row, unless the scan is `bulk`, `count_only` or `distinct`. So a transaction conflicts with no
+ * more than it has asked for. */
 struct txn_row {
     struct base_bytes key, value;
     uint64_t timestamp;
@@ -122,6 +122,13 @@ struct txn_scan {
     const struct txn_mapping *mapping; /* or NULL */
     bool no_timestamps; /* the rows' timestamps may be 0, which makes a bulk scan cheaper */
     bool with_ended;    /* asks for the page's `ended_at` */
+    /* Behind each of its rows, the page may lack rows with the same prefix. The tabletservers then
+     * seek from one prefix to the next, all in one call. */
+    struct base_prefix_rule distinct;
+    /* Not 0: in place of the live rows, the page has the keys that were written or deleted after
+     * this timestamp, and perhaps others, without values or timestamps. The range ascends, and its
+     * keys begin with a byte from 02 on. See `has_changes`. */
+    uint64_t changed_since;
 };
 struct txn_page {
     struct txn_row *rows; /* in the scan's order; in its arena, like `next` */
@@ -139,6 +146,10 @@ struct txn_page {
     /* The timestamp of the row txn_ended_key() (ended.h), if the scan has asked for it. It is 0 if
      * there is no such row, or if a `common` row is unread. */
     uint64_t ended_at;
+    /* For a scan with `changed_since`. False: the changes are not known, and the rows, `more` and
+     * `next` mean nothing. That may happen at any time, and does for a timestamp that is minutes
+     * old, later than `read_at`, or of another generation. */
+    bool has_changes;
 };
 struct base_status txn_scan(struct txn_client *client, const char *database, uint64_t timestamp,
                             const struct txn_scan *scan, ch_time deadline, struct base_arena *arena,

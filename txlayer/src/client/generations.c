@@ -264,12 +264,16 @@ static CH_WAITS struct base_status scan_rows(struct txn_client *client, const ch
         stored.end = stored_end(arena, used, scan->end);
         stored.common = txn__stored_key(arena, used, scan->common);
         stored.mapping = stored_mapping(arena, used, scan->mapping);
+        stored.distinct.skip = scan->distinct.skip;
+        if (used && scan->distinct.skip)
+            stored.distinct.skip += TXN__PREFIX_BYTES;
         BASE_TRY(txn__stored_scan(client, database, timestamp, &stored, deadline, arena, page,
                                   sure ? NULL : &row));
         timestamp = page->read_at;
         if (!sure)
             BASE_TRY(txn__generation_learn(client, database, &row, timestamp, &known));
     } while (known.generation.id != used);
+    page->has_changes = page->has_changes && holds_at(&known, scan->changed_since);
     for (size_t i = 0; used && page->rows && i < page->count; i++)
         page->rows[i].key = without_prefix(page->rows[i].key);
     /* A `next` outside the generation is the end of a range without an end, so no row is left. */
@@ -304,6 +308,7 @@ static CH_WAITS struct base_status scan_generation(struct txn_client *client, co
     bool notes = is_below(scan->start, NOTES_END),
          rows = !scan->end.len || is_below(ROWS_START, scan->end);
     struct txn_scan part = *scan;
+    BASE_ASSERT(!scan->changed_since || (!is_below(scan->start, ROWS_START) && !scan->descending));
     if (rows && (!notes || scan->descending)) {
         part.start = is_below(scan->start, ROWS_START) ? ROWS_START : scan->start;
         BASE_TRY(scan_rows(client, database, timestamp, &part, deadline, arena, page));

@@ -57,7 +57,9 @@ static bool ascends(struct base_bytes last, struct base_bytes key)
     return base_bytes_cmp(last, key) < 0;
 }
 
-static bool unpack_run(struct base_bytes run, struct base_arena *arena, struct txn_page *page)
+/* The order of a run that descends is left to flaw_of. */
+static bool unpack_run(struct base_bytes run, bool descends, struct base_arena *arena,
+                       struct txn_page *page)
 {
     uint8_t *key = base_arena_alloc(arena, 1);
     size_t len = 0, room = 0; /* of the last key, and behind it */
@@ -66,7 +68,7 @@ static bool unpack_run(struct base_bytes run, struct base_arena *arena, struct t
         struct base_run_row row;
         if (!base_run_take(&run, &row) || row.shared > len ||
             row.shared + row.rest.len > TXN_KEY_MAX ||
-            !ascends(base_bytes(last + row.shared, len - row.shared), row.rest))
+            (!descends && !ascends(base_bytes(last + row.shared, len - row.shared), row.rest)))
             return false;
         key += len;
         len = row.shared + row.rest.len;
@@ -116,7 +118,8 @@ struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *repl
                                .next = ch_bytes_of(reply->next),
                                .read_at = reply->read_at,
                                .common = { .unread = true },
-                               .ended_at = reply->ended_at };
+                               .ended_at = reply->ended_at,
+                               .has_changes = reply->has_changes };
     if (reply->common)
         page->common = txn__value_of(reply->common);
     if (count_only)
@@ -126,7 +129,7 @@ struct base_status txn__page_of_reply(const Strata__Txlayer__V1__ScanReply *repl
     bool maps = reply->packed_mapped.len > 0;
     page->rows = base_arena_alloc(arena, page->count * sizeof(*page->rows));
     page->mapped = BASE_NEW_ARRAY(arena, struct txn_value, maps ? page->count : 0);
-    if (!(reply->run.len ? unpack_run(ch_bytes_of(reply->run), arena, page)
+    if (!(reply->run.len ? unpack_run(ch_bytes_of(reply->run), reply->run_descends, arena, page)
                          : unpack_rows(ch_bytes_of(reply->packed_rows), page)) ||
         !unpack_mapped(ch_bytes_of(reply->packed_mapped), page))
         return base_status_make(BASE_INTERNAL, "the txserver's page is malformed");
@@ -167,6 +170,6 @@ struct base_status txn__page_of_scan(const Strata__Txlayer__V1__ScanRequest *req
                                      struct base_arena *arena, struct txn_page *page)
 {
     BASE_TRY(txn__page_of_reply(reply, request->count_only, arena, page));
-    const char *flaw = flaw_of(request, reply->run.len > 0, page);
+    const char *flaw = flaw_of(request, reply->run.len > 0 && !reply->run_descends, page);
     return flaw ? base_status_make(BASE_INTERNAL, "the txserver's page %s", flaw) : BASE_STATUS_OK;
 }

@@ -306,6 +306,9 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->count_only = scan->count_only;
     request->no_timestamps = scan->no_timestamps;
     request->bulk = scan->bulk;
+    request->distinct_skip = (uint32_t)scan->distinct.skip;
+    request->distinct_marker = ch_data_of(scan->distinct.marker);
+    request->changed_since = scan->changed_since;
     request->packed = request->takes_run = true; /* Txservers of 1.5.0 look at these. */
     request->limit = scan->limit < UINT32_MAX ? (uint32_t)scan->limit : UINT32_MAX;
     size_t step = ch_background_rows(scan->limit ? scan->limit : SIZE_MAX);
@@ -317,7 +320,8 @@ struct base_status txn__stored_scan(struct txn_client *client, const char *datab
     request->mapping = scan->mapping ? mapping_of(scan->mapping, arena) : NULL;
     request->own = scan->group.len > 0;
     const struct ch_combined call = { .op = &request->base,
-                                      .apart = scan->bulk || scan->count_only,
+                                      .apart =
+                                          scan->bulk || scan->count_only || scan->distinct.skip,
                                       .arena = arena };
     do {
         const txn__map *map = txn__maps_find(client, database);

@@ -234,14 +234,20 @@ bool txn__data_run(struct txn__tables *tables, const struct txn__data_range *ran
                    bool keys_only, bool no_timestamps, ch_time deadline, struct base_arena *arena,
                    struct tab_run *run)
 {
-    const struct tab_snapshot_read read = live_read(tables, range);
-    const struct tab_run_read wanted = { base_bytes(&LIVE, 1), (uint32_t)prefix,
-                                         keys_only ? UINT32_MAX : sizeof(LIVE), no_timestamps,
-                                         range->rows_max };
+    struct tab_snapshot_read read = live_read(tables, range);
+    const struct tab_run_read wanted = { .value_min = base_bytes(&LIVE, 1),
+                                         .key_skip = (uint32_t)prefix,
+                                         .value_skip = keys_only ? UINT32_MAX : sizeof(LIVE),
+                                         .no_timestamps = no_timestamps,
+                                         .skipped_max = range->rows_max,
+                                         .distinct = range->distinct };
+    read.bulk = range->bulk;
+    read.reversed = range->descending;
     if (range->from.len > TXN__ROW_KEY_MAX || range->to.len > TXN__ROW_KEY_MAX ||
         !tab_snapshot_run(tables->client, &read, &wanted, deadline, arena, run))
         return false;
-    run->next = run->next.len ? run->next : range->to;
+    if (!run->next.len)
+        run->next = range->descending ? range->from : range->to;
     return run->next.len <= TXN__ROW_KEY_MAX;
 }
 

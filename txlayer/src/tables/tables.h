@@ -87,6 +87,7 @@ struct txn__data_range {
     struct txn__keys keys; /* if there are any, it reads only these, and must ascend */
     uint64_t deletes_from; /* deletes before it may be left out; 0: none is */
     size_t small_bytes;
+    struct base_prefix_rule distinct; /* only for txn__data_run */
 };
 struct base_status txn__data_scan(struct txn__tables *tables, const struct txn__data_range *range,
                                   ch_time deadline, struct base_arena *arena,
@@ -100,7 +101,8 @@ struct base_status txn__data_count(struct txn__tables *tables, const struct txn_
                                    struct base_bytes *reached) CH_WAITS BASE_MUST_CHECK;
 /* Reads the rows that are no deletes in [from, run->next), a first part of an ascending range with
  * at most `found_max` of them and `rows_max` others. The keys lack their first `prefix` bytes.
- * False: only txn__data_scan can read from here. */
+ * With `distinct` the range may descend, and the part is then [run->next, to). False: only
+ * txn__data_scan can read from here. */
 bool txn__data_run(struct txn__tables *tables, const struct txn__data_range *range, size_t prefix,
                    bool keys_only, bool no_timestamps, ch_time deadline, struct base_arena *arena,
                    struct tab_run *run) CH_WAITS BASE_MUST_CHECK;

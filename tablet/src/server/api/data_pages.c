@@ -261,7 +261,25 @@ static CH_WAITS bool take_alike(struct page *page, struct tab_cursor *cursor, st
     return true;
 }
 
-/* Both read a span of the cursor's tablet. They return where its rest begins or ends, in the page's
+/* Takes the cursor's row like take_row. *prefix is set to the prefix of the rows that the page is to
+ * pass over behind it, in the reader's memory. It is empty if there are none. */
+static CH_WAITS bool take_first(struct page *page, struct tab_cursor *cursor,
+                                struct base_bytes *prefix)
+{
+    const struct base_prefix_rule rule = { .skip = page->read->run ? page->read->distinct_skip : 0,
+                                           .marker = ch_bytes_of(page->read->distinct_marker) };
+    uint64_t taken = page->taken;
+    page->shared = 0;
+    if (page->over || !take_row(page, cursor))
+        return false;
+    *prefix = page->taken > taken ? base_prefix_of(rule, base_buf_bytes(&cursor->reader.plain))
+                                  : BASE_BYTES_EMPTY;
+    if (prefix->len)
+        ch_sim_probe(page->server->env, "tablet rest of a prefix passed over");
+    return true;
+}
+
+/* These read a span of the cursor's tablet. They return where its rest begins or ends, in the page's
  * arena. Empty: no row is left, or the cursor has failed. */
 static CH_WAITS struct base_bytes read_up(struct page *page, struct tab_cursor *cursor,
                                           struct tab_span span)
@@ -278,19 +296,40 @@ static CH_WAITS struct base_bytes read_up(struct page *page, struct tab_cursor *
     return BASE_BYTES_EMPTY;
 }
 
+static CH_WAITS struct base_bytes read_firsts_up(struct page *page, struct tab_cursor *cursor,
+                                                 struct tab_span span)
+{
+    struct base_buf behind = { 0 };
+    struct base_bytes row, prefix;
+    struct base_bytes rest = BASE_BYTES_EMPTY;
+    tab_row_reader_seek(&cursor->reader, span.start);
+    while (!rest.len && tab_row_reader_next_row(&cursor->reader, &row) &&
+           tab_range_holds(span.start, span.end, row)) {
+        base_buf_clear(&behind);
+        if (!take_first(page, cursor, &prefix))
+            rest = base_bytes_dup(page->arena, row);
+        else if (prefix.len && base_prefix_end(prefix, &behind))
+            tab_row_reader_seek(&cursor->reader, base_buf_bytes(&behind));
+    }
+    base_buf_free(&behind);
+    return rest;
+}
+
 static CH_WAITS struct base_bytes read_down(struct page *page, struct tab_cursor *cursor,
                                             struct tab_span span)
 {
     struct base_buf last = { 0 };
-    struct base_bytes row;
+    struct base_bytes row, prefix;
     struct base_bytes rest = BASE_BYTES_EMPTY;
     base_buf_set(&last, span.end);
     while (!rest.len &&
            tab_row_reader_prev_row(&cursor->reader, base_buf_bytes(&last), !last.len, &row) &&
            base_bytes_cmp(row, span.start) >= 0) {
         base_buf_set(&last, row);
-        if (page->over || !take_row(page, cursor))
+        if (!take_first(page, cursor, &prefix))
             rest = tab_key_after(page->arena, base_buf_bytes(&last));
+        else if (prefix.len)
+            last.len = prefix.len;
     }
     base_buf_free(&last);
     return rest;
@@ -306,8 +345,9 @@ static CH_WAITS void read_range(struct page *page)
         return;
     if (tab_span_clip(&span, base_bytes_dup(page->arena, base_buf_bytes(&cursor.tablet->start)),
                       base_bytes_dup(page->arena, base_buf_bytes(&cursor.tablet->end)))) {
-        struct base_bytes next =
-            down ? read_down(page, &cursor, span) : read_up(page, &cursor, span);
+        struct base_bytes next = down                        ? read_down(page, &cursor, span)
+                                 : page->read->distinct_skip ? read_firsts_up(page, &cursor, span)
+                                                             : read_up(page, &cursor, span);
         struct base_bytes edge = down ? span.start : span.end;
         page->out->served = (page->looked || !next.len) && is_sound(&cursor);
         if (!next.len && !base_bytes_eq(edge, down ? asked.start : asked.end))
@@ -466,7 +506,7 @@ static void read_page(void *arg)
         base_status_drop(tab_server_schema(page->server, table, false, page->deadline,
                                            &page->schema)) != BASE_OK)
         return;
-    if (page->read->run && (page->read->reversed || page->read->keys.len))
+    if (page->read->run && page->read->keys.len)
         page->over = true;
     page->rows_max = page->read->rows_max ? page->read->rows_max : UINT64_MAX;
     page->skipped_max = page->read->skipped_max ? page->read->skipped_max : UINT64_MAX;

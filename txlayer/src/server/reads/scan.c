@@ -390,7 +390,7 @@ static CH_WAITS struct base_status fill_page(struct scan *scan)
 static CH_WAITS bool table_has_range(const struct scan *scan)
 {
     uint64_t timestamp = scan->owners.timestamp;
-    struct txn__rows_cursor unapplied = { scan->lead->rows, false, scan->to, timestamp };
+    struct txn__rows_cursor unapplied = { scan->lead->rows, scan->descending, scan->to, timestamp };
     if (scan->owners.lane)
         return txn__recent_none(scan->owners.lane, timestamp);
     return !txn__rows_first(&unapplied, scan->from) ||
@@ -400,7 +400,9 @@ static CH_WAITS bool table_has_range(const struct scan *scan)
 
 static bool begins_in_large_gaps(const struct scan *scan)
 {
-    struct txn__stretch stretch = { .from = scan->from, .to = scan->to, .keys.max = SPARE_ROWS };
+    struct txn__stretch stretch = {
+        .descending = scan->descending, .from = scan->from, .to = scan->to, .keys.max = SPARE_ROWS
+    };
     return txn__gaps_find(scan->lead->gaps, txn__owners_floor(&scan->owners), scan->page.arena,
                           &stretch) &&
            stretch.credit >= stretch.keys.count * RUN_DEAD_MAX;
@@ -414,21 +416,30 @@ static CH_WAITS bool pass_run(struct scan *scan, Strata__Txlayer__V1__ScanReply 
     const struct txn__page *page = &scan->page;
     size_t most = ch_sim_threshold(scan->lead->env, "txlayer rows of a run", 2, RUN_ROWS_MAX);
     size_t rows = request->limit && !request->mapping ? MIN(request->limit, most) : page->row_max;
-    const struct txn__data_range range = { .from = scan->from,
-                                           .to = scan->to,
+    const struct base_prefix_rule distinct = { .skip = request->distinct_skip
+                                                           ? request->distinct_skip + page->prefix
+                                                           : 0,
+                                               .marker = ch_bytes_of(request->distinct_marker) };
+    const struct txn__data_range range = { .from = scan->descending ? scan->to : scan->from,
+                                           .to = scan->descending ? scan->from : scan->to,
+                                           .descending = scan->descending,
+                                           .bulk = request->bulk,
+                                           .distinct = distinct,
                                            .timestamp = scan->owners.timestamp,
                                            .rows_max = MIN(rows * RUN_DEAD_MAX, scan->looks_max),
                                            .found_max = rows,
                                            .bytes_max = page->byte_max,
                                            .small_bytes = page->small_bytes };
     struct tab_run run;
-    if (!request->bulk || request->descending || request->count_only || scan->lead->closed ||
-        begins_in_large_gaps(scan) || !table_has_range(scan) ||
+    bool suits = distinct.skip || (request->bulk && !scan->descending);
+    if (!suits || request->count_only || scan->lead->closed || begins_in_large_gaps(scan) ||
+        !table_has_range(scan) ||
         !txn__data_run(scan->lead->shard->tables, &range, page->prefix, page->keys_only,
                        request->no_timestamps, scan->until, page->arena, &run) ||
         run.skipped >= MAX(run.count, 1) * RUN_DEAD_MAX)
         return false;
     reply->run = ch_data_of(run.rows);
+    reply->run_descends = scan->descending;
     reply->count = run.count;
     scan->from = run.next;
     ch_sim_probe(scan->lead->env,
@@ -436,9 +447,41 @@ static CH_WAITS bool pass_run(struct scan *scan, Strata__Txlayer__V1__ScanReply 
     return true;
 }
 
+/* ---- a page of changed keys (R10) ---- */
+
+/* If the owners know nothing of the range's beginning, the scan ends without `has_changes`. */
+static CH_WAITS struct base_status list_changes(struct scan *scan,
+                                                Strata__Txlayer__V1__ScanReply *reply)
+{
+    uint64_t since = scan->owners.request->changed_since;
+    struct txn__page *page = &scan->page;
+    struct txn__stretch stretch = { .from = scan->from,
+                                    .to = scan->to,
+                                    .keys.max = page->row_max,
+                                    .oldest = since,
+                                    .newest = since };
+    if (scan->descending || since > scan->owners.timestamp)
+        stretch.to = stretch.from;
+    else
+        BASE_TRY(txn__owners_update(&scan->owners, page->arena, &stretch));
+    reply->has_changes = !base_bytes_eq(stretch.to, stretch.from);
+    scan->from = reply->has_changes ? stretch.to : scan->to;
+    page->rows = BASE_NEW_ARRAY(page->arena, struct txn__page_row, stretch.keys.count);
+    for (; page->count < stretch.keys.count; page->count++) {
+        struct base_bytes key = stretch.keys.at[page->count];
+        page->rows[page->count].key = base_bytes(key.data + page->prefix, key.len - page->prefix);
+    }
+    if (reply->has_changes)
+        ch_sim_probe(scan->lead->env, scan->owners.lane ? "txlayer spread changes listed"
+                                                        : "txlayer changes listed");
+    return scan->lead->closed ? txn__lead_gone(scan->lead) : BASE_STATUS_OK;
+}
+
 static CH_WAITS struct base_status make_page(struct scan *scan,
                                              Strata__Txlayer__V1__ScanReply *reply)
 {
+    if (scan->owners.request->changed_since)
+        return list_changes(scan, reply);
     take_time(scan);
     bool passed = pass_run(scan, reply);
     if (scan->lead->closed)
