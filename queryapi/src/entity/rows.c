@@ -321,6 +321,13 @@ bool qry_skip_value(struct base_bytes *in, bool descending)
     }
 }
 
+struct base_bytes qry_string_end(struct base_bytes value, bool descending)
+{
+    if ((value.data[0] ^ (descending ? 0xff : 0)) != TAG_STRING)
+        return BASE_BYTES_EMPTY;
+    return descending ? BASE_BYTES_LIT("\xff\xfe") : BASE_BYTES_LIT("\0\1");
+}
+
 bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *plain)
 {
     struct base_bytes rest = *in;

@@ -20,7 +20,8 @@
  *
  * The value of a 'P' or 'C' row is empty unless the entity has several values of a component's
  * property. Then it holds the neighbours (entries.h), so that a scan can return the entity once
- * without remembering what it has seen.
+ * without remembering what it has seen. A vector index has 'C' rows with ascending paths, perhaps
+ * without components, whose value is the code of the entity's vector (index/vector_code.h).
  *
  * path: for each element the kind (ordered), then 01 and an 8-byte ordered integer id, or 02 and
  * the ordered name. An element is self-delimiting. It begins with a byte > 00 or with 00 FF, since
@@ -73,6 +74,9 @@ void qry_put_flipped(struct base_buf *out, struct base_bytes plain);
 bool qry_take_value(struct base_bytes *in, bool descending, struct base_buf *plain) BASE_MUST_CHECK;
 /* The same without the copy. After a failure, `in` may begin anywhere. */
 bool qry_skip_value(struct base_bytes *in, bool descending) BASE_MUST_CHECK;
+/* The bytes that end an encoded string or blob, and occur nowhere else in it. Empty: the value has
+ * another type. */
+struct base_bytes qry_string_end(struct base_bytes value, bool descending);
 struct qry_number {
     enum { QRY_NO_NUMBER, QRY_INTEGER, QRY_DOUBLE } type;
     int64_t integer;

@@ -20,6 +20,7 @@ enum {
     PLAIN_PAGE_FACTOR = 4,
     COUNT_PAGE_FIRST = 1000,
     JOIN_PAGE_MAX = 1000,
+    CHECKED_BULK_MIN = 500,
     GUIDE_GROWTH = 8,     /* of a page whose rows have named the keys of another stream */
     JOIN_ROWS_MAX = 4000, /* that all streams of a join hold, unless these are very many */
     LOOK_ROWS = 64,       /* of a page that is fetched for walk->look_pages */
@@ -123,6 +124,17 @@ static bool is_hidden(const struct qry_walk *walk, struct base_bytes suffix)
     return walk->plan->query->kind.len == 0 && base_bytes_starts_with(suffix, HIDDEN_KINDS);
 }
 
+/* Whether a check has rejected so many rows that the scan has become a long walk. */
+static bool is_past_its_page(const struct qry_walk *walk, const struct qry_stream *stream)
+{
+    struct ch_env *env = walk->request->server->env;
+    if (!walk->plan->checked || walk->plan->scan_count > 1 || stream->page <= walk->page ||
+        stream->page < ch_sim_threshold(env, "queryapi rows of a bulk check", 2, CHECKED_BULK_MIN))
+        return false;
+    ch_sim_probe(env, "queryapi checked scan read a bulk page");
+    return true;
+}
+
 /* The rest of the stream's range, from the target on. */
 static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream *stream)
 {
@@ -132,9 +144,11 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     struct txn_scan scan = { .descending = plan->reverse,
                              .keys_only = plan->query->order_count == 0,
                              .bulk = walk->read->bulk ||
-                                     (walk->is_long && stream->fetched >= walk->page),
+                                     (walk->is_long && stream->fetched >= walk->page) ||
+                                     is_past_its_page(walk, stream),
                              .limit = stream->page,
-                             .group = group_of(walk, stream) };
+                             .group = group_of(walk, stream),
+                             .distinct = stream->distinct.rule };
     scan.no_timestamps = walk->takes_plain;
     if (scan.bulk && walk->takes_plain && !walk->maker.self && !stream->ties.plan)
         scan.limit *= PLAIN_PAGE_FACTOR;
@@ -154,9 +168,15 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     return scan;
 }
 
+/* A check may reject most rows, so that the results need many more than their number. Larger pages
+ * would give a transaction more conflicts, and take a page maker's work. */
 static size_t page_max(const struct qry_walk *walk)
 {
     size_t scans = walk->plan->scan_count;
+    if (scans == 1 && walk->plan->checked && !walk->plan->query->distinct && !walk->maker.self &&
+        !walk->fetched_max && !qry_read_is_recorded(walk->read))
+        return MAX(walk->page, qry_page_rows(walk->request->server, PAGE_MAX) /
+                                   walk->plan->query->conjunction_count);
     if (scans == 1)
         return walk->page;
     return ch_sim_threshold(walk->request->server->env, "queryapi rows of a join's page", 2,
@@ -174,6 +194,7 @@ static void take_page(struct qry_walk *walk, struct qry_stream *stream, const st
     stream->more = page->more;
     base_buf_set(&stream->next, page->next);
     stream->by_key.page = stream->by_key.has_guided = false;
+    stream->distinct.page_has_holes = false;
 }
 
 static CH_WAITS struct base_status read_page(struct qry_walk *walk, struct qry_stream *stream,
@@ -213,6 +234,7 @@ static CH_WAITS struct base_status fetch(struct qry_walk *walk, struct qry_strea
     if (base_bytes_cmp(scan.start, scan.end) < 0)
         BASE_TRY(read_page(walk, stream, &scan, arena, &page));
     take_page(walk, stream, &page);
+    stream->distinct.page_has_holes = scan.distinct.skip > 0;
     stream->cut_short = !stream->ties.plan ? page.count < scan.limit
                                            : stream->ties.left_rows_out && !jumps(walk->plan);
     if (version) {
@@ -236,7 +258,8 @@ static CH_WAITS void prefetch(struct qry_walk *walk, struct qry_stream *stream)
 {
     struct qry_prefetch *ahead = &stream->ahead;
     if (!walk->is_long || walk->maker.self || walk->read->locks || !stream->more ||
-        stream->count == 0 || stream->page < page_max(walk) || qry_stream_is_dense(walk, stream))
+        stream->count == 0 || stream->page < page_max(walk) || qry_stream_is_dense(walk, stream) ||
+        stream->distinct.rule.skip > 0)
         return;
     struct base_bytes next = base_bytes_dup(&stream->arena, base_buf_bytes(&stream->next));
     ahead->scan = range_left(walk, stream);
@@ -282,7 +305,7 @@ struct base_status qry_walk_read_version(struct qry_walk *walk, uint64_t *versio
 static void choose_page(const struct qry_walk *walk, struct qry_stream *stream)
 {
     size_t most = page_max(walk);
-    if (stream->count == 0 || stream->by_key.page)
+    if (stream->count == 0 || stream->by_key.page || qry_distinct_choose(walk, stream))
         return;
     size_t used = stream->by_key.has_guided ? stream->count : stream->stood;
     stream->by_key.scanned += stream->count;
@@ -361,8 +384,9 @@ static CH_WAITS struct base_status seek(struct qry_walk *walk, struct qry_stream
                                         bool *found)
 {
     for (;;) {
-        while (stream->at < stream->count && is_passed_over(walk, stream))
-            stream->at++;
+        for (; stream->at < stream->count && is_passed_over(walk, stream); stream->at++)
+            if (stream->distinct.page_has_holes)
+                qry_distinct_leave_row(walk, stream);
         *found = stream->at < stream->count;
         if (*found) {
             stream->stood += stream->stood_at != stream->at + 1;
@@ -478,6 +502,7 @@ size_t qry_walk_take_plain(struct qry_walk *walk, size_t most, const struct txn_
     const struct qry_plan *plan = walk->plan;
     struct qry_stream *stream = walk->streams;
     size_t count = 0;
+    BASE_ASSERT(!stream->distinct.page_has_holes);
     walk->takes_plain = plan->scan_count == 1 && !plan->checked && plan->query->kind.len > 0;
     most = walk->takes_plain ? MIN(most, stream->count - stream->at - 1) : 0;
     *rows = &stream->rows[stream->at + 1];
@@ -542,7 +567,8 @@ bool qry_walk_at_end(const struct qry_walk *walk)
         const struct qry_stream *stream = &walk->streams[i];
         /* Where it stands is the last result, until the next call. But a page that came with the
          * definitions' version may have a row at which it has not stood yet. */
-        end = end || (stream->started && !stream->more && stream->stood_at == stream->count);
+        end = end || (stream->started && !stream->more && stream->stood_at == stream->count &&
+                      !stream->distinct.page_has_holes);
     }
     return end;
 }

@@ -20,6 +20,13 @@ struct qry_by_key {
     size_t since_scan, in_vain; /* keys since its last scan, and since a read found a row */
 };
 
+/* How the only stream of a query with distinct_on passes over equal values (distinct.c). */
+struct qry_distinct {
+    struct base_prefix_rule rule; /* of its next scan; there may be none */
+    bool page_has_holes;          /* its page was scanned with that rule */
+    size_t cuts;                  /* pages that ended early, at a hole that the walk needed */
+};
+
 /* The page behind a stream's own, which another fiber reads meanwhile. */
 struct qry_prefetch {
     struct qry_walk *walk; /* NULL: there is none */
@@ -43,6 +50,7 @@ struct qry_stream {
     struct qry_ties ties; /* its plan is NULL unless the scan reverses ties */
     struct qry_prefetch ahead;
     struct qry_by_key by_key;
+    struct qry_distinct distinct;
 };
 
 /* Returns the suffix of a row of the stream's page. */
@@ -96,5 +104,13 @@ bool qry_stream_is_dense(const struct qry_walk *walk, const struct qry_stream *s
  * stream's arena, and has only the rows that can be results. *made false: the caller scans. */
 struct base_status qry_stream_read_keys(struct qry_walk *walk, struct qry_stream *stream,
                                         struct txn_page *page, bool *made) CH_WAITS BASE_MUST_CHECK;
+
+/* ---- distinct.c ---- */
+
+/* The stream's page is used up. Chooses the rule of the next. True: it has chosen its size too. */
+bool qry_distinct_choose(const struct qry_walk *walk, struct qry_stream *stream);
+/* The stream is about to leave a row of a page with holes. If the walk has not passed the hole
+ * behind that row, the page ends there. */
+void qry_distinct_leave_row(const struct qry_walk *walk, struct qry_stream *stream);
 
 #endif

@@ -200,3 +200,78 @@ BED_TEST(a_join_with_a_sparse_stream_needs_few_requests)
     cr_assert_str_eq(ids_of(t, "", gql_of(t, join)), answer_of(t, join));
     cr_assert_leq(requests_of(t) - before, 12U, "%" PRIu64, requests_of(t) - before);
 }
+
+/* ---- scans that skip ---- */
+
+enum { NAMES = 60 };
+
+/* Every third name is a number. The others are strings of many lengths, some with a NUL. */
+static const char *name_value(struct bed *t, int name)
+{
+    if (name < NAMES / 3)
+        return TEXT("{'integerValue':'%d'}", name * 257);
+    return TEXT("{'stringValue':'%d%s%.*s'}", name, name % 4 ? "" : "\\u0000\\u0001", name % 11,
+                "OrderOrder");
+}
+
+static int name_of(int id)
+{
+    return (id - 1) % NAMES;
+}
+
+static CH_WAITS void write_names(struct bed *t)
+{
+    struct base_buf json = { 0 };
+    for (int id = 1; id <= ORDERS; id++) {
+        base_buf_printf(&json,
+                        "%s{'upsert':{'key':{'path':[{'kind':'Order','id':'%d'}]},'properties':{"
+                        "'name':%s,'at':{'integerValue':'%d'},'rare':{'integerValue':'%d'}}}}",
+                        json.len ? "," : "", id, name_value(t, name_of(id)), id, id % 100);
+        if (id % 500 == 0)
+            bed_call(t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[%s]}",
+                     base_buf_keep_str(&t->arena, &json));
+    }
+    ((struct qry_config *)t->server->config)->statistics_every = 0;
+    load_indexes(t, "{kind: Order, properties: [{name: name}, {name: at, direction: desc}]},"
+                    "{kind: Order, properties: [{name: at}, {name: rare}]}");
+}
+
+/* The ids from `first` on, in `count` steps. */
+static const char *series(struct bed *t, int first, int step, int count)
+{
+    const char *ids = "";
+    for (int i = 0; i < count; i++)
+        ids = TEXT("%s%d ", ids, first + i * step);
+    return ids;
+}
+
+static CH_WAITS void check_skips(struct bed *t, const char *gql, const char *answer,
+                                 uint64_t requests_max)
+{
+    uint64_t before = requests_of(t);
+    cr_assert_str_eq(ids_of(t, "", gql), answer, "%s", gql);
+    cr_assert(!t->store.plain_answers || requests_of(t) - before <= requests_max,
+              "%" PRIu64 " requests: %s", requests_of(t) - before, gql);
+}
+
+BED_TEST(distinct_on_and_checks_skip_rows_in_few_requests)
+{
+#define NAMED "SELECT DISTINCT ON (name) name FROM Order "
+    write_names(t);
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        t->store.seed = seed;
+        t->store.plain_answers = seed == 0;
+        check_skips(t, NAMED "ORDER BY name", series(t, 1, 1, NAMES), 8);
+        check_skips(t, NAMED "ORDER BY name LIMIT 50", series(t, 1, 1, 50), 8);
+        check_skips(t, NAMED "ORDER BY name DESC", series(t, ORDERS, -1, NAMES), 8);
+        check_skips(t, NAMED "ORDER BY name, at DESC", series(t, ORDERS - NAMES + 1, 1, NAMES), 9);
+        check_skips(t, NAMED "ORDER BY name DESC, at", series(t, NAMES, -1, NAMES), 9);
+        /* The first row of each name fails the check, so the walk needs what lies behind it. */
+        check_skips(t, NAMED "WHERE at <= 600 ORDER BY name, at DESC",
+                    series(t, 600 - NAMES + 1, 1, NAMES), 3 * NAMES);
+        check_skips(t, "SELECT __key__ FROM Order WHERE at > 0 AND rare < 1 LIMIT 20",
+                    series(t, 100, 100, 20), 8);
+        base_arena_reset(&t->arena);
+    }
+    cr_assert_gt(ch_sim_probe_count(t->sim, "queryapi page cut at a hole"), 0U);
+}
