@@ -3,7 +3,8 @@
 include_directories(${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(entity OPEN_TO_TESTS PUBLIC_DEPS chassis proto_datastore_v1 DEPS m)
 strata_part(transfer PUBLIC_DEPS queryapi_run chassis_objects)
-strata_part(index PUBLIC_DEPS queryapi_entity proto_strata_queryapi DEPS PkgConfig::YAML)
+strata_part(index PUBLIC_DEPS queryapi_entity proto_strata_queryapi DEPS PkgConfig::YAML m)
+set_source_files_properties(src/index/vector_code.c PROPERTIES COMPILE_OPTIONS "-O3;-fno-math-errno")
 target_include_directories(queryapi_index PUBLIC ${CMAKE_SOURCE_DIR}/txlayer/include)
 strata_part(query PUBLIC_DEPS queryapi_index)
 strata_part(state PUBLIC_DEPS queryapi_entity proto_strata_queryapi

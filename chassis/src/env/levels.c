@@ -12,7 +12,8 @@ enum { WORD_BYTES_MAX = 80 };
 static const struct ch_level levels[] = {
     [8] = { "unreleased",
             "allocated ids that never repeat; transactions that begin with a long query; "
-            "indexes of keys of other databases; deleting a project; freeing deleted files early" },
+            "indexes of keys of other databases; deleting a project; freeing deleted files early; "
+            "vector indexes" },
     [7] = { "1.5.0",
             "backups that record their feature level; automatic replacement of lost txservers; "
             "materialized views with Google's rules for NULL, and with long rows" },

@@ -97,19 +97,41 @@ static int order_of(const PB(Index__IndexField) * field)
     return field->value_mode_case == INDEX(INDEX_FIELD__VALUE_MODE_ORDER) ? (int)field->order : 0;
 }
 
+/* 0: the field is not for vectors. */
+static int dimension_of(const PB(Index__IndexField) * field)
+{
+    bool is_vector = field->value_mode_case == INDEX(INDEX_FIELD__VALUE_MODE_VECTOR_CONFIG);
+
+    return is_vector ? field->vector_config->dimension : 0;
+}
+
+static bool has_vector(const PB(Index) * index)
+{
+    for (size_t i = 0; i < index->n_fields; i++)
+        if (dimension_of(index->fields[i]))
+            return true;
+    return false;
+}
+
+/* The key of a vector index means nothing, and a server may list it anywhere. */
 static const char *index_text(struct copy *copy, const PB(Index) * index, size_t count)
 {
     bool ancestors = index->query_scope == INDEX(QUERY_SCOPE__COLLECTION_RECURSIVE);
     struct base_bytes id, kind = kind_of(index->name, "/indexes/", &id);
     struct base_buf text = { 0 };
+    const char *comma = "";
 
     base_buf_printf(&text, "the %sindex %.*s(", ancestors ? "ancestor " : "", BASE_FMT(kind));
     for (size_t i = 0; i < count; i++) {
         struct base_bytes name = unquoted(copy, ch_bytes_of(index->fields[i]->field_path));
         bool descending = order_of(index->fields[i]) == INDEX(INDEX_FIELD__ORDER__DESCENDING);
 
-        base_buf_printf(&text, "%s%.*s%s", i ? ", " : "", BASE_FMT(name),
-                        descending ? " desc" : "");
+        if (is_key(index->fields[i]) && has_vector(index))
+            continue;
+        base_buf_printf(&text, "%s%.*s%s", comma, BASE_FMT(name), descending ? " desc" : "");
+        if (dimension_of(index->fields[i]))
+            base_buf_printf(&text, " vector(%d)", dimension_of(index->fields[i]));
+        comma = ", ";
     }
     base_buf_put_u8(&text, ')');
     return cli_one_line(&copy->pass, base_buf_keep(&copy->pass, &text));
@@ -123,8 +145,9 @@ static const char *why_omitted(const PB(Index) * index, size_t count)
     for (size_t i = 0; i < count; i++) {
         const PB(Index__IndexField) *field = index->fields[i];
 
-        composite &= order_of(field) && field->field_path.len > 0 &&
-                     field->field_path.len <= QRY_NAME_MAX && (!is_key(field) || i + 1 == count);
+        composite &= (order_of(field) || dimension_of(field)) && field->field_path.len > 0 &&
+                     field->field_path.len <= QRY_NAME_MAX &&
+                     (!is_key(field) || i + 1 == count || has_vector(index));
     }
     if (!composite)
         return "is not a composite index of Datastore, and does not carry over";

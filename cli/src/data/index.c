@@ -22,6 +22,12 @@ static const char *state_of(const Strata__Queryapi__V1__Index *index)
                                 : "building";
 }
 
+json_t *cli_index_vector_json(struct base_bytes name, size_t dimension)
+{
+    return json_pack("{ss% s{si s{}}}", "name", name.data, name.len, "vectorConfig", "dimension",
+                     (int)dimension, "flat");
+}
+
 /* As an index.yaml has them. */
 static json_t *properties_json(struct cli *cli, const Strata__Queryapi__V1__Index *index)
 {
@@ -32,6 +38,9 @@ static json_t *properties_json(struct cli *cli, const Strata__Queryapi__V1__Inde
             list,
             json_pack("{so ss}", "name", cli_json_text(cli_str(cli, index->properties[k]->name)),
                       "direction", index->properties[k]->descending ? "desc" : "asc"));
+    if (index->vector)
+        json_array_append_new(list, cli_index_vector_json(ch_bytes_of(index->vector->name),
+                                                          index->vector->dimension));
     return list;
 }
 
@@ -44,6 +53,9 @@ static void add_rows(struct cli *cli, struct cli_table *table,
             base_buf_printf(&properties, "%s%s%s", k ? ", " : "",
                             cli_str(cli, indexes[i]->properties[k]->name),
                             indexes[i]->properties[k]->descending ? " desc" : "");
+        if (indexes[i]->vector)
+            base_buf_printf(&properties, "%s%s vector(%" PRIu32 ")", properties.len ? ", " : "",
+                            cli_str(cli, indexes[i]->vector->name), indexes[i]->vector->dimension);
         base_buf_put_u8(&properties, 0);
         const char *cells[] = { base_arena_printf(&cli->arena, "%" PRIu64, indexes[i]->id),
                                 cli_str(cli, indexes[i]->kind),
@@ -241,6 +253,12 @@ static void print_yaml(const Strata__Queryapi__V1__ListReply *reply)
             printf("  - name: ");
             put_name(ch_bytes_of(index->properties[k]->name));
             printf("%s\n", index->properties[k]->descending ? "\n    direction: desc" : "");
+        }
+        if (index->vector) {
+            printf("  - name: ");
+            put_name(ch_bytes_of(index->vector->name));
+            printf("\n    vectorConfig: {dimension: %" PRIu32 ", flat: {}}\n",
+                   index->vector->dimension);
         }
     }
 }

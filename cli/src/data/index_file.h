@@ -16,4 +16,7 @@ struct base_status cli_index_read(struct cli *cli, const char *path,
 struct base_status cli_index_load(struct cli_db *db, const char *path,
                                   Strata__Queryapi__V1__LoadReply **reply) CH_WAITS BASE_MUST_CHECK;
 
+/* The vector of an index, as the last of its properties in an index.yaml. */
+json_t *cli_index_vector_json(struct base_bytes name, size_t dimension);
+
 #endif

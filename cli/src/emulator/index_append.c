@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <yaml.h>
 
-#include "queryapi/index_list.h"
+#include "data/index_file.h"
 
 /* Where and how new entries go into the text. */
 struct place {
@@ -98,6 +98,9 @@ static void flow_entry_put(struct base_buf *out, const struct qry_index *index,
                               json_pack("{ss%ss}", "name", proto->properties[i]->name.data,
                                         proto->properties[i]->name.len, "direction",
                                         proto->properties[i]->descending ? "desc" : "asc"));
+    if (index->vector.dimension > 0)
+        json_array_append_new(properties,
+                              cli_index_vector_json(index->vector.name, index->vector.dimension));
     json_t *entry = json_pack("{ss%sbso}", "kind", index->kind.data, index->kind.len, "ancestor",
                               index->ancestor, "properties", properties);
     char *text = json_dumps(entry, 0);

@@ -15,7 +15,8 @@
  *    come before it, so a run that ends early leaves work that the next run finishes.
  * 7. The index rows fit the entities when the database goes live. Copied rows do not fit if a key
  *    of another database names the destination, or if the cluster is below the feature level of
- *    such keys' rows. A second pass over the source's entities then replaces those rows. */
+ *    such keys' rows or of a vector index. A second pass over the source's entities then replaces
+ *    or deletes those rows. */
 #ifndef QUERYAPI_FILL_H
 #define QUERYAPI_FILL_H
 
@@ -40,6 +41,8 @@ struct qry_fill {
     bool open, met_clients;
     struct txn_write *last; /* for the last commit */
     size_t last_count;
+    struct txn_write *left_out; /* definitions of vector indexes, by invariant 7 */
+    size_t left_out_count;
     struct txn_key *probes; /* invariant 5 */
     size_t probe_count;
     bool is_clone;        /* The source is in this cluster, so its rows prove their level. */

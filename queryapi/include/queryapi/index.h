@@ -13,6 +13,18 @@ struct qry_index_property {
     struct base_bytes name;
     bool descending;
 };
+enum { QRY_DIMENSIONS_MAX = 2048, QRY_VECTOR_INDEX_LEVEL = 8 };
+/* The vectors that a find_nearest compares. The name is a property path (entity/mask.h). */
+struct qry_vector_property {
+    struct base_bytes name;
+    size_t dimension; /* 0: there is no such property */
+};
+static inline bool qry_vector_property_same(struct qry_vector_property a,
+                                            struct qry_vector_property b)
+{
+    return a.dimension == b.dimension && base_bytes_eq(a.name, b.name);
+}
+
 enum qry_index_state {
     QRY_INDEX_BUILDING, /* maintained by writes */
     QRY_INDEX_READY,    /* and complete */
@@ -30,6 +42,9 @@ struct qry_index {
     enum qry_index_state state;
     uint64_t since; /* in this state; if ready, it is complete in snapshots from then on */
     struct base_bytes failure;
+    /* With a dimension, this is a vector index (index/vector_code.h). It needs no properties, its
+     * key ascends, and it serves only find_nearest. */
+    struct qry_vector_property vector;
 };
 /* The id of the backfill of users' rows (build/backfill.h). It has a state, and no kind. */
 #define QRY_USERS_INDEX UINT64_MAX
@@ -38,12 +53,18 @@ static inline bool qry_index_is_kept(const struct qry_index *index)
 {
     return index->state == QRY_INDEX_BUILDING || index->state == QRY_INDEX_READY;
 }
-/* Whether queries of the kind may use it in a snapshot at `timestamp` (0: now). */
-static inline bool qry_index_serves(const struct qry_index *index, struct base_bytes kind,
-                                    uint64_t timestamp)
+/* Whether it has all entities of the kind in a snapshot at `timestamp` (0: now). */
+static inline bool qry_index_is_complete(const struct qry_index *index, struct base_bytes kind,
+                                         uint64_t timestamp)
 {
     return index->state == QRY_INDEX_READY && base_bytes_eq(index->kind, kind) &&
            (timestamp == 0 || index->since <= timestamp);
+}
+/* Whether ordinary queries may use it then. */
+static inline bool qry_index_serves(const struct qry_index *index, struct base_bytes kind,
+                                    uint64_t timestamp)
+{
+    return index->vector.dimension == 0 && qry_index_is_complete(index, kind, timestamp);
 }
 static inline bool qry_index_is_unfinished(const struct qry_index *index)
 {
@@ -52,6 +73,8 @@ static inline bool qry_index_is_unfinished(const struct qry_index *index)
 
 /* Whether two indexes have the same entries: all but id and state is equal. */
 bool qry_index_same(const struct qry_index *a, const struct qry_index *b);
+/* Returns a copy that borrows nothing. */
+struct qry_index qry_index_copy(const struct qry_index *index, struct base_arena *arena);
 /* Borrows from the message. INVALID_ARGUMENT names what is wrong. */
 struct base_status qry_index_of_proto(const qry_index_proto *in, struct base_arena *arena,
                                       struct qry_index *out) BASE_MUST_CHECK;
@@ -60,7 +83,8 @@ qry_index_proto *qry_index_to_proto(const struct qry_index *in, struct base_aren
 void qry_index_put_stanza(struct base_buf *out, const struct qry_index *index);
 /* A whole index.yaml, in the plainest YAML. */
 void qry_indexes_put_yaml(struct base_buf *out, const struct qry_index *indexes, size_t count);
-/* "Order (ANCESTOR, customer, created DESC)". An index without properties is "Order (__key__)".
+/* "Order (ANCESTOR, customer, created DESC)". An index without properties is "Order (__key__)",
+ * and a vector index "Order (customer, embedding VECTOR(768))".
  * Servers report the use of an index under this name (chassis/query_stats.h), so a change of its
  * form makes the indexes look unused to a `strata` command of another version. */
 void qry_index_put_name(struct base_buf *out, const struct qry_index *index);

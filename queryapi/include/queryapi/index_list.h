@@ -13,7 +13,7 @@ struct qry_index_entry {
     size_t line;
     struct base_bytes kind;
     bool ancestor, geospatial;
-    bool vector; /* it has a vector property, which is not among `properties` */
+    struct qry_vector_property vector; /* if it has one, that is not among `properties` */
     struct qry_index_property properties[QRY_INDEX_PROPERTIES_MAX]; /* with __key__ */
     size_t property_count;
 };

@@ -8,6 +8,7 @@
 
 #include "base/backoff.h"
 #include "build.h"
+#include "chassis/version.h"
 #include "entity/rows.h"
 #include "request/server.h"
 
@@ -32,7 +33,7 @@ static const struct qry_index *find(const struct qry_definitions *definitions,
 
 static size_t name_bytes(const struct qry_index *index)
 {
-    size_t bytes = index->kind.len;
+    size_t bytes = index->kind.len + index->vector.name.len;
     for (size_t i = 0; i < index->property_count; i++)
         bytes += index->properties[i].name.len;
     return bytes;
@@ -178,6 +179,10 @@ static CH_WAITS struct base_status add(struct qry_request *request, const struct
 {
     struct base_status status;
     int tries = 0;
+    for (size_t i = 0; i < count; i++)
+        if (wanted[i].vector.dimension > 0)
+            BASE_TRY(
+                ch_level_needed(request->server->env, QRY_VECTOR_INDEX_LEVEL, "a vector index"));
     BASE_TRY(qry_builds_add(request));
     do
         status = add_missing(request, wanted, count, was_there);
@@ -199,6 +204,16 @@ static CH_WAITS struct base_status load(struct qry_request *request, const struc
     return status;
 }
 
+/* A file that loads with 1.5.0 must also load during the upgrade, and searches work without. */
+static size_t without_early_vectors(struct ch_env *env, struct qry_index *indexes, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (indexes[i].vector.dimension == 0 || ch_cell_level(env) >= QRY_VECTOR_INDEX_LEVEL)
+            indexes[kept++] = indexes[i];
+    return kept;
+}
+
 struct base_status qry_indexes_load(struct qry_request *request, void *message, void **reply)
 {
     load_request *in = message;
@@ -207,6 +222,7 @@ struct base_status qry_indexes_load(struct qry_request *request, void *message, 
     *reply = CH_MESSAGE(request->arena, load_reply, strata__queryapi__v1__load_reply);
     BASE_TRY(qry_index_parse_yaml(ch_bytes_of(in->yaml), request->arena, &wanted, &count));
     load_reply *out = *reply;
+    count = without_early_vectors(request->server->env, wanted, count);
     BASE_TRY(load(request, wanted, count, out));
     if (out->n_added + out->n_present < count)
         return base_status_make(BASE_FAILED_PRECONDITION,

@@ -217,10 +217,31 @@ static void last_add(struct qry_fill *fill, const struct txn_row *row)
                             .value = base_bytes_dup(arena, row->value) };
 }
 
-static CH_WAITS bool allows_long_form(struct qry_cluster cluster, struct base_arena *arena)
+static CH_WAITS bool has_level(const struct qry_fill *fill, uint32_t level,
+                               struct base_arena *arena)
 {
-    return ch_cell_level(cluster.env) >= QRY_FOREIGN_KEYS_LEVEL ||
-           qry_cluster_has_level(cluster, QRY_FOREIGN_KEYS_LEVEL, arena);
+    return fill->is_clone || ch_cell_level(fill->run->cluster.env) >= level ||
+           qry_cluster_has_level(fill->run->cluster, level, arena);
+}
+
+/* A server of 1.5.0 could not load a vector index, or would take it for an ordinary one. */
+static CH_WAITS bool leaves_out_vector_index(struct qry_fill *fill, const struct txn_row *row,
+                                             struct base_arena *scratch)
+{
+    struct base_arena *arena = &fill->run->arena;
+    const struct txn_write write = { .key.key = row->key, .value = row->value };
+    if (row->key.data[0] != QRY_ROWS_META || !qry_defines_vector_index(&write) ||
+        has_level(fill, QRY_VECTOR_INDEX_LEVEL, scratch))
+        return false;
+    BASE_GROW(arena, fill->left_out, fill->left_out_count);
+    fill->left_out[fill->left_out_count++] =
+        (struct txn_write){ .key.key = base_bytes_dup(arena, row->key),
+                            .value = base_bytes_dup(arena, row->value) };
+    qry_run_note(fill->run,
+                 "warning: %s lacks a vector index of the backup, because the cluster's upgrade is "
+                 "not finished. Create that index again afterwards",
+                 fill->database);
+    return true;
 }
 
 static void probe_add(struct qry_fill *fill, struct base_bytes key)
@@ -290,9 +311,11 @@ struct base_status qry_fill_page(void *self, struct qry_page *page)
         if (base_bytes_eq(row.key, QRY_VERSION_ROW) &&
             !base_bytes_eq(row.value, QRY_VERSION_KEYS_READY))
             row.value = QRY_VERSION_PLAIN;
-        if (base_bytes_eq(row.key, QRY_FOREIGN_KEYS_ROW) && !fill->is_clone &&
-            !allows_long_form(fill->run->cluster, &page->arena))
+        if (base_bytes_eq(row.key, QRY_FOREIGN_KEYS_ROW) &&
+            !has_level(fill, QRY_FOREIGN_KEYS_LEVEL, &page->arena))
             continue; /* a server of 1.5.0 knows only the short form of foreign keys */
+        if (leaves_out_vector_index(fill, &row, &page->arena))
+            continue;
         if (fill->moves && row.key.data[0] == QRY_ROWS_ENTITY)
             BASE_TRY(entity_move(fill, &row.value, &page->arena));
         if (row.key.data[0] == QRY_ROWS_META)

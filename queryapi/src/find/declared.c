@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "chassis/log.h"
+#include "chassis/version.h"
 #include "query/plan.h"
 #include "queryapi/emulator.h"
 #include "queryapi/index_list.h"
@@ -24,11 +25,7 @@ static struct base_status index_add(struct qry_declared *declared, const struct 
     struct base_arena *arena = &declared->arena;
     struct qry_index copy;
     BASE_TRY(qry_index_of_proto(qry_index_to_proto(index, scratch), scratch, &copy));
-    copy.kind = base_bytes_dup(arena, copy.kind);
-    copy.properties =
-        base_arena_memdup(arena, copy.properties, copy.property_count * sizeof(*copy.properties));
-    for (size_t i = 0; i < copy.property_count; i++)
-        copy.properties[i].name = base_bytes_dup(arena, copy.properties[i].name);
+    copy = qry_index_copy(&copy, arena);
     copy.state = QRY_INDEX_READY;
     BASE_GROW(arena, declared->indexes, declared->count);
     declared->indexes[declared->count++] = copy;
@@ -75,28 +72,57 @@ void qry_declared_free(struct qry_declared *declared)
     free(declared);
 }
 
-bool qry_declared_serve(struct qry_request *request, const struct qry_definitions *definitions,
-                        uint64_t timestamp, struct qry_query *query, struct qry_missing *missing)
+/* Returns the database's indexes, and then the declared ones. NULL: none is declared. */
+static struct qry_index *with_declared(struct qry_request *request,
+                                       const struct qry_definitions *definitions, size_t *count)
 {
     const struct qry_declared *declared = request->server->declared;
     if (!declared || declared->declared_count == 0)
-        return false;
-    size_t own = definitions->count, count = own + declared->declared_count;
-    struct qry_index *all = BASE_NEW_ARRAY(request->arena, struct qry_index, count), lacking;
-    struct qry_plan *plans;
-    for (size_t i = 0; i < count; i++)
+        return nullptr;
+    size_t own = definitions->count;
+    *count = own + declared->declared_count;
+    struct qry_index *all = BASE_NEW_ARRAY(request->arena, struct qry_index, *count);
+    for (size_t i = 0; i < *count; i++)
         all[i] = i < own ? definitions->indexes[i] : declared->indexes[i - own];
-    if (base_status_drop(qry_plans_make(query, all, count, timestamp, request->arena, &plans,
-                                        &lacking)) != BASE_OK)
-        return false;
+    return all;
+}
+
+static bool note_declared(const struct qry_query *query, const struct qry_plan *plans,
+                          struct qry_missing *missing)
+{
     for (size_t i = 0; i < query->conjunction_count; i++)
         for (size_t k = 0; k < plans[i].scan_count; k++) {
             const struct qry_index *used = plans[i].scans[k].index;
             /* The plan has a copy of the index. Only the database's own indexes have an id. */
-            if (used && used->id == 0 && missing->count < QRY_CONJUNCTIONS_MAX)
+            if (used && used->id == 0)
                 qry_missing_note(missing, used);
         }
     return missing->count > 0;
+}
+
+bool qry_declared_serve(struct qry_request *request, const struct qry_definitions *definitions,
+                        uint64_t timestamp, struct qry_query *query, struct qry_missing *missing)
+{
+    size_t count = 0;
+    struct qry_index *all = with_declared(request, definitions, &count), lacking;
+    struct qry_plan *plans;
+    return all &&
+           base_status_drop(qry_plans_make(query, all, count, timestamp, request->arena, &plans,
+                                           &lacking)) == BASE_OK &&
+           note_declared(query, plans, missing);
+}
+
+bool qry_declared_serve_vector(struct qry_request *request,
+                               const struct qry_definitions *definitions, uint64_t timestamp,
+                               struct qry_query query, struct qry_missing *missing)
+{
+    size_t count = 0;
+    struct qry_plan *plans;
+    if (query.vector.dimension == 0 || ch_cell_level(request->server->env) < QRY_VECTOR_INDEX_LEVEL)
+        return false;
+    struct qry_index *all = with_declared(request, definitions, &count);
+    return all && qry_plans_make_by_vector(&query, all, count, timestamp, request->arena, &plans) &&
+           note_declared(&query, plans, missing);
 }
 
 /* ---- the indexes that queries need ---- */

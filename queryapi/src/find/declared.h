@@ -15,6 +15,10 @@ void qry_declared_free(struct qry_declared *declared);
  * they would. Those are then noted in *missing, and the query's free orders have their sequence. */
 bool qry_declared_serve(struct qry_request *request, const struct qry_definitions *definitions,
                         uint64_t timestamp, struct qry_query *query, struct qry_missing *missing);
+/* The same for a find_nearest and the vector indexes. */
+bool qry_declared_serve_vector(struct qry_request *request,
+                               const struct qry_definitions *definitions, uint64_t timestamp,
+                               struct qry_query query, struct qry_missing *missing);
 /* For a query that needs composite indexes, whether its database has them or not. Records those
  * that the files lack, unless the server refuses such queries. A failure is only logged. */
 void qry_declared_extend(struct qry_request *request, const struct qry_query *query) CH_WAITS;

@@ -66,8 +66,12 @@ static const char *properties_of(const struct qry_scan *scan, struct base_arena 
                         scan->index->properties[i].descending ? "DESC" : "ASC");
     if (scan->property.len > 0)
         base_buf_printf(&out, "%.*s ASC, ", BASE_FMT(scan->property));
-    base_buf_printf(&out, "__name__ %s)",
+    base_buf_printf(&out, "__name__ %s",
                     scan->index && scan->index->key_descending ? "DESC" : "ASC");
+    if (scan->index && scan->index->vector.dimension > 0)
+        base_buf_printf(&out, ", %.*s VECTOR<%zu>", BASE_FMT(scan->index->vector.name),
+                        scan->index->vector.dimension);
+    base_buf_put_str(&out, ")");
     return base_buf_keep_str(arena, &out);
 }
 

@@ -21,7 +21,8 @@ void qry_missing_note(struct qry_missing *missing, const struct qry_index *index
     for (size_t i = 0; i < missing->count; i++)
         if (qry_index_same(missing->indexes[i], index))
             return;
-    missing->indexes[missing->count++] = index;
+    if (missing->count < QRY_CONJUNCTIONS_MAX)
+        missing->indexes[missing->count++] = index;
 }
 
 bool qry_missing_may_sort(const struct qry_request *request)

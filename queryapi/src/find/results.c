@@ -28,6 +28,11 @@ static struct base_status plan_with(struct qry_results *r,
     struct base_arena *arena = r->request->arena;
     struct qry_index lacking;
     qry_missing_reset(r->missing, r->request);
+    if (qry_plans_make_by_vector(r->query, definitions->indexes, definitions->count,
+                                 r->read->timestamp, arena, &r->plans))
+        return BASE_STATUS_OK;
+    r->missing->declared = qry_declared_serve_vector(r->request, definitions, r->read->timestamp,
+                                                     *r->query, r->missing);
     struct base_status status = qry_plans_make(r->query, definitions->indexes, definitions->count,
                                                r->read->timestamp, arena, &r->plans, &lacking);
     if (status.code != BASE_FAILED_PRECONDITION)
@@ -92,6 +97,7 @@ static struct base_status open_walks(struct qry_results *r, enum qry_use use, si
         qry_walk_open(&r->parts[i].walk, request, r->read, &r->plans[i], &start,
                       query->end_cursor.len > 0 ? &end : NULL, page);
         r->parts[i].walk.until = r->until;
+        r->parts[i].codes = qry_code_reader_open(&r->parts[i].walk);
         if (r->plans[i].sources) {
             r->parts[i].sorter = BASE_NEW(request->arena, struct qry_sorter);
             qry_sorter_open(r->parts[i].sorter, &r->parts[i].walk, r->missing);
@@ -163,7 +169,8 @@ struct base_status qry_results_open(struct qry_results *r, struct qry_request *r
     struct base_status status =
         qry_plans_make(query, NULL, 0, read->timestamp, request->arena, &r->plans, &lacking);
     if (status.code == BASE_FAILED_PRECONDITION ||
-        (!base_failed(status) && !qry_plans_are_direct(query, r->plans))) {
+        (!base_failed(status) &&
+         (query->vector.dimension > 0 || !qry_plans_are_direct(query, r->plans)))) {
         base_status_free(&status);
         if (use != QRY_USE_PLAN) {
             qry_declared_extend(request, query);
@@ -187,6 +194,7 @@ void qry_results_close(struct qry_results *r)
         qry_walk_close(&r->parts[i].walk);
         if (r->parts[i].sorter)
             qry_sorter_close(r->parts[i].sorter);
+        qry_code_reader_close(r->parts[i].codes);
         base_buf_free(&r->parts[i].rank);
     }
     free(r->parts);

@@ -4,6 +4,7 @@
 #ifndef QUERYAPI_RESULTS_H
 #define QUERYAPI_RESULTS_H
 
+#include "code_cache.h"
 #include "entity/stored.h"
 #include "pending.h"
 #include "query/tails.h"
@@ -11,8 +12,9 @@
 
 struct qry_part { /* a conjunction */
     struct qry_walk walk;
-    struct qry_sorter *sorter; /* NULL: it has its index */
-    struct base_buf rank;      /* of the next result, with `ready` */
+    struct qry_sorter *sorter;     /* NULL: it has its index */
+    struct qry_code_reader *codes; /* NULL: its pages are not cached */
+    struct base_buf rank;          /* of the next result, with `ready` */
     enum qry_first first;
     bool ready, ended;
 };

@@ -142,7 +142,7 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
     struct base_arena *arena = &stream->arena;
     struct base_bytes target = base_buf_bytes(&walk->at.suffix);
     struct txn_scan scan = { .descending = plan->reverse,
-                             .keys_only = plan->query->order_count == 0,
+                             .keys_only = plan->query->order_count == 0 && !plan->by_vector,
                              .bulk = walk->read->bulk ||
                                      (walk->is_long && stream->fetched >= walk->page) ||
                                      is_past_its_page(walk, stream),

@@ -18,24 +18,7 @@ enum { /* the tags of entity.proto */
        ARRAY_ELEMENT = QRY_TAG(1, BYTES),
 };
 
-bool qry_vector_of(const qry_value *value, double *out, size_t dimensions)
-{
-    if (!value || value->value_type_case != VALUE(ARRAY_VALUE) ||
-        value->array_value->n_values != dimensions)
-        return false;
-    for (size_t i = 0; i < dimensions; i++) {
-        const qry_value *one = value->array_value->values[i];
-        if (one->value_type_case == VALUE(DOUBLE_VALUE))
-            out[i] = one->double_value;
-        else if (one->value_type_case == VALUE(INTEGER_VALUE))
-            out[i] = (double)one->integer_value;
-        else
-            return false;
-    }
-    return true;
-}
-
-/* ---- from bytes. False means QRY_PEEK_UNSURE. ---- */
+/* Where these functions return false, that means QRY_PEEK_UNSURE. */
 
 /* The field of a Value that has its type. Of two such fields, a decoder would merge or drop one. */
 static bool content_of(struct base_bytes value, struct qry_wire_field *content)

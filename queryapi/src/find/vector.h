@@ -1,4 +1,4 @@
-/* vector.h: takes the numbers of a vector from a value, or from a serialized entity. Pure.
+/* vector.h: takes the numbers of a vector from a serialized entity. Pure.
  *
  * Decoding an entity makes a message of each number, which costs many times what its distance does.
  * So a search reads the bytes, as long as they have the form that our encoder writes. */
@@ -6,9 +6,7 @@
 #define QUERYAPI_VECTOR_H
 
 #include "entity/mask.h"
-
-/* False: the value is NULL, or no array of so many numbers. */
-bool qry_vector_of(const qry_value *value, double *out, size_t dimensions);
+#include "index/vector_code.h"
 
 enum qry_peek {
     QRY_PEEK_FOUND,

@@ -14,8 +14,10 @@
 #include <sys/param.h>
 
 #include "queryapi/check.h"
+#include "entity/mask.h"
 #include "entity/rows.h"
 #include "entity/user.h"
+#include "vector_code.h"
 
 #include "base/search.h"
 
@@ -38,6 +40,7 @@ struct maker {
     bool measuring; /* rows count towards the limits, but are not kept */
     bool inner;     /* the second pass: only rows of inner keys are made, within `budget` */
     size_t budget;
+    struct base_bytes code; /* for the vector index whose rows are being made */
 };
 
 static struct base_status too_many(const struct maker *maker)
@@ -335,7 +338,9 @@ static struct base_status make_composite_row(struct maker *maker, const struct q
     } else {
         base_buf_put_bytes(out, maker->path);
     }
-    struct base_bytes value = neighbours_of(maker, groups, at, index->property_count);
+    struct base_bytes value = index->vector.dimension > 0
+                                  ? maker->code
+                                  : neighbours_of(maker, groups, at, index->property_count);
     maker->composite_bytes += out->len + value.len;
     if (maker->composite_bytes > QRY_COMPOSITE_BYTES_MAX && !maker->inner)
         return BAD("entity %s has more than %d bytes of composite index entries",
@@ -369,6 +374,20 @@ static size_t count_combinations(const struct maker *maker, const struct qry_ind
     return rows;
 }
 
+/* Sets maker->code. False: the entity has no such vector. Like a search without an index, this
+ * takes any array of numbers, whether it is excluded from indexes or not. */
+static bool take_vector(struct maker *maker, struct qry_vector_property property)
+{
+    struct qry_path path;
+    BASE_ASSERT(base_status_drop(qry_path_parse(property.name, maker->arena, &path)) == BASE_OK);
+    double *numbers = base_malloc(property.dimension * sizeof(*numbers));
+    bool has = qry_vector_of(qry_path_get(&path, maker->entity), numbers, property.dimension);
+    if (has)
+        maker->code = qry_vector_code(numbers, property.dimension, maker->arena);
+    free(numbers);
+    return has;
+}
+
 static struct base_status make_composite_rows(struct maker *maker, const struct qry_index *index)
 {
     struct qry_values *groups =
@@ -377,7 +396,7 @@ static struct base_status make_composite_rows(struct maker *maker, const struct 
     for (size_t i = 0; i < index->property_count; i++)
         groups[i] = values_of(maker, index->properties[i].name);
     size_t rows = count_combinations(maker, index, groups);
-    if (rows == 0)
+    if (rows == 0 || (index->vector.dimension > 0 && !take_vector(maker, index->vector)))
         return BASE_STATUS_OK;
     if (rows + maker->counted > QRY_ENTRIES_MAX && !maker->inner)
         return too_many(maker);

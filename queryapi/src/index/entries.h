@@ -8,7 +8,8 @@
  * 3. A row's value is empty unless the entity has several values of one of the row's components.
  *    Then it holds, for each component in order, a byte (1: there is a next smaller value, 2: a
  *    next larger one) and these values, encoded and length-prefixed. From this a scan in either
- *    direction, from any bound, knows whether the row is the entity's first in its range. */
+ *    direction, from any bound, knows whether the row is the entity's first in its range.
+ * 4. A row of a vector index has the vector's code as its value instead (vector_code.h). */
 #ifndef QUERYAPI_ENTRIES_H
 #define QUERYAPI_ENTRIES_H
 

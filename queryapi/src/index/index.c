@@ -3,23 +3,52 @@
 #include "queryapi/index.h"
 
 #include "chassis/proto.h"
-#include "queryapi/ds.h"
+#include "entity/mask.h"
 
 typedef Strata__Queryapi__V1__Index__Property index_property_proto;
 
 bool qry_index_same(const struct qry_index *a, const struct qry_index *b)
 {
     bool same = base_bytes_eq(a->kind, b->kind) && a->ancestor == b->ancestor &&
-                a->property_count == b->property_count && a->key_descending == b->key_descending;
+                a->property_count == b->property_count && a->key_descending == b->key_descending &&
+                qry_vector_property_same(a->vector, b->vector);
     for (size_t i = 0; same && i < a->property_count; i++)
         same = base_bytes_eq(a->properties[i].name, b->properties[i].name) &&
                a->properties[i].descending == b->properties[i].descending;
     return same;
 }
 
+struct qry_index qry_index_copy(const struct qry_index *index, struct base_arena *arena)
+{
+    struct qry_index copy = *index;
+    copy.kind = base_bytes_dup(arena, index->kind);
+    copy.failure = base_bytes_dup(arena, index->failure);
+    copy.vector.name = base_bytes_dup(arena, index->vector.name);
+    copy.properties = BASE_NEW_ARRAY(arena, struct qry_index_property, index->property_count + 1);
+    for (size_t i = 0; i < index->property_count; i++)
+        copy.properties[i] =
+            (struct qry_index_property){ .name = base_bytes_dup(arena, index->properties[i].name),
+                                         .descending = index->properties[i].descending };
+    return copy;
+}
+
 static bool implied_direction(const struct qry_index *index)
 {
-    return index->property_count > 0 && index->properties[index->property_count - 1].descending;
+    return index->vector.dimension == 0 && index->property_count > 0 &&
+           index->properties[index->property_count - 1].descending;
+}
+
+static struct base_status vector_of_proto(const Strata__Queryapi__V1__Index__Vector *in,
+                                          struct base_arena *arena, struct qry_index *out)
+{
+    struct qry_path path;
+    if (in->dimension == 0 || in->dimension > QRY_DIMENSIONS_MAX)
+        return BAD("a vector index of kind %.*s needs a dimension of 1 to %d", BASE_FMT(out->kind),
+                   QRY_DIMENSIONS_MAX);
+    out->vector =
+        (struct qry_vector_property){ .name = ch_bytes_of(in->name), .dimension = in->dimension };
+    out->key_descending = false;
+    return qry_path_parse(out->vector.name, arena, &path);
 }
 
 struct base_status qry_index_of_proto(const qry_index_proto *in, struct base_arena *arena,
@@ -53,6 +82,8 @@ struct base_status qry_index_of_proto(const qry_index_proto *in, struct base_are
             out->properties[out->property_count++] =
                 (struct qry_index_property){ name, in->properties[i]->descending };
     }
+    if (in->vector)
+        return vector_of_proto(in->vector, arena, out);
     if (out->property_count == 0)
         return BAD("an index of kind %.*s has no properties", BASE_FMT(out->kind));
     if (!explicit_key)
@@ -86,6 +117,12 @@ qry_index_proto *qry_index_to_proto(const struct qry_index *in, struct base_aren
     if (in->key_descending != implied_direction(in))
         out->properties[out->n_properties++] =
             property_proto(arena, BASE_BYTES_LIT("__key__"), in->key_descending);
+    if (in->vector.dimension > 0) {
+        out->vector = CH_MESSAGE(arena, Strata__Queryapi__V1__Index__Vector,
+                                 strata__queryapi__v1__index__vector);
+        out->vector->name = ch_data_of(in->vector.name);
+        out->vector->dimension = (uint32_t)in->vector.dimension;
+    }
     return out;
 }
 
@@ -161,6 +198,11 @@ void qry_index_put_stanza(struct base_buf *out, const struct qry_index *index)
         put_property(out, index->properties[i].name, index->properties[i].descending);
     if (index->key_descending != implied_direction(index))
         put_property(out, BASE_BYTES_LIT("__key__"), index->key_descending);
+    if (index->vector.dimension > 0) {
+        put_property(out, index->vector.name, false);
+        base_buf_printf(out, "\n    vectorConfig: {dimension: %zu, flat: {}}",
+                        index->vector.dimension);
+    }
 }
 
 void qry_indexes_put_yaml(struct base_buf *out, const struct qry_index *indexes, size_t count)
@@ -213,7 +255,11 @@ void qry_index_put_name(struct base_buf *out, const struct qry_index *index)
         if (index->properties[i].descending)
             base_buf_put_str(out, " DESC");
     }
-    if (empty || index->key_descending != implied_direction(index)) {
+    if (index->vector.dimension > 0) {
+        base_buf_put_str(out, empty ? "" : ", ");
+        qry_put_identifier(out, index->vector.name);
+        base_buf_printf(out, " VECTOR(%zu)", index->vector.dimension);
+    } else if (empty || index->key_descending != implied_direction(index)) {
         base_buf_put_str(out, empty ? "__key__" : ", __key__");
         if (index->key_descending)
             base_buf_put_str(out, " DESC");

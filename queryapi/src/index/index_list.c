@@ -12,17 +12,17 @@ static bool is_key(struct base_bytes name)
 /* As the planner decides: built-in rows give the order of keys, and that of one property and then
  * of keys, both forwards and backwards. An ancestor restricts only the first of the two. An index
  * of one property with the other direction of the key is kept, because it spares reversing ties. */
-static bool is_built_in(const struct qry_index_list *list, const struct qry_index *index)
+static bool is_built_in(const struct qry_index *index, bool keep_single)
 {
     return index->property_count == 0 ||
-           (index->property_count == 1 && !index->ancestor && !list->keep_single &&
+           (index->property_count == 1 && !index->ancestor && !keep_single &&
             index->properties[0].descending == index->key_descending);
 }
 
 /* Adds the index of the entry's first `count` properties. Of __key__ it keeps only a final one. */
 static struct base_status index_add(struct qry_index_list *list,
                                     const struct qry_index_entry *entry, size_t count,
-                                    enum outcome *outcome)
+                                    bool with_vector, enum outcome *outcome)
 {
     struct qry_index_property properties[QRY_INDEX_PROPERTIES_MAX];
     struct qry_index index = { .kind = entry->kind,
@@ -33,8 +33,12 @@ static struct base_status index_add(struct qry_index_list *list,
         if (!is_key(entry->properties[i].name))
             properties[index.property_count++] = entry->properties[i];
     }
-    if (is_built_in(list, &index))
+    if (with_vector) {
+        index.vector = entry->vector;
+        index.key_descending = false;
+    } else if (is_built_in(&index, list->keep_single && entry->vector.dimension == 0)) {
         return BASE_STATUS_OK;
+    }
     for (size_t i = 0; i < list->count; i++)
         if (qry_index_same(&list->indexes[i], &index)) {
             *outcome = *outcome == ADDED ? ADDED : REPEATED;
@@ -42,9 +46,7 @@ static struct base_status index_add(struct qry_index_list *list,
         }
     if (list->count == QRY_INDEXES_MAX)
         return BAD("more than %d indexes", QRY_INDEXES_MAX);
-    index.kind = base_bytes_dup(list->arena, index.kind);
-    for (size_t i = 0; i < index.property_count; i++)
-        properties[i].name = base_bytes_dup(list->arena, properties[i].name);
+    index = qry_index_copy(&index, list->arena);
     BASE_GROW(list->arena, list->indexes, list->count);
     BASE_TRY(qry_index_of_proto(qry_index_to_proto(&index, list->arena), list->arena,
                                 &list->indexes[list->count]));
@@ -61,9 +63,6 @@ static const char *note_of(const struct qry_index_entry *entry, bool key_inside,
         return "skipped an index: the Datastore API has no geospatial queries";
     if (outcome == REPEATED)
         return "skipped an index: an earlier one serves its queries";
-    if (entry->vector)
-        return outcome == ADDED ? "skipped the vector of an index: find_nearest needs only the rest"
-                                : "skipped an index: find_nearest needs no vector index";
     if (outcome == BUILT_IN)
         return "skipped an index: the built-in indexes serve its queries";
     return key_inside ? "replaced an index that has properties after __key__ by those that its "
@@ -73,7 +72,10 @@ static const char *note_of(const struct qry_index_entry *entry, bool key_inside,
 
 /* A stored index ends with the key. An entry with properties after __key__ serves two kinds of
  * query: those that sort by the properties up to the key, and those that compare the key and sort
- * by all the properties. Each kind gets its index. */
+ * by all the properties. Each kind gets its index.
+ *
+ * An entry with a vector also gets the index of its other properties. That one serves the searches
+ * that the vector index does not, such as those with a descending key. */
 static struct base_status entry_add(struct qry_index_list *list,
                                     const struct qry_index_entry *entry)
 {
@@ -85,9 +87,11 @@ static struct base_status entry_add(struct qry_index_list *list,
         key++;
     bool key_inside = key + 1 < entry->property_count;
     if (!entry->geospatial && key_inside)
-        BASE_TRY(index_add(list, entry, key + 1, &outcome));
+        BASE_TRY(index_add(list, entry, key + 1, false, &outcome));
     if (!entry->geospatial)
-        BASE_TRY(index_add(list, entry, entry->property_count, &outcome));
+        BASE_TRY(index_add(list, entry, entry->property_count, false, &outcome));
+    if (!entry->geospatial && entry->vector.dimension > 0)
+        BASE_TRY(index_add(list, entry, entry->property_count, true, &outcome));
     const char *note = note_of(entry, key_inside, outcome);
     if (note)
         qry_index_list_note(list, entry->line, note);

@@ -4,6 +4,7 @@
  *
  * Anchors (gcloud refuses them too), many directives and deep nesting are refused before libyaml
  * sees much of them: it compares each with all others, which takes minutes for a megabyte. */
+#include <stdlib.h>
 #include <strings.h>
 #include <yaml.h>
 
@@ -81,11 +82,33 @@ static struct base_status take_each(struct walk *walk, yaml_node_t *node, const 
     return BASE_STATUS_OK;
 }
 
+/* Of a vectorConfig, only the dimension matters, because the index is always flat. */
+static struct base_status take_dimension(struct walk *walk, yaml_node_t *config, size_t *dimension)
+{
+    if (is_null(config))
+        return BASE_STATUS_OK;
+    if (config->type != YAML_MAPPING_NODE)
+        return BAD_AT(config, "vectorConfig must be a mapping");
+    for (yaml_node_pair_t *pair = config->data.mapping.pairs.start;
+         pair < config->data.mapping.pairs.top; pair++) {
+        const yaml_node_t *value = node_of(walk, pair->value);
+        char *end;
+        if (!is_one_of(node_of(walk, pair->key), WORDS("dimension")) ||
+            value->type != YAML_SCALAR_NODE)
+            continue;
+        *dimension = strtoul((const char *)value->data.scalar.value, &end, 10);
+        if (*end == 0 && *dimension >= 1 && *dimension <= QRY_DIMENSIONS_MAX)
+            return BASE_STATUS_OK;
+    }
+    return BAD_AT(config, "vectorConfig needs a dimension of 1 to %d", QRY_DIMENSIONS_MAX);
+}
+
 static struct base_status take_property(struct walk *walk, yaml_node_t *node)
 {
     struct qry_index_entry *entry = &walk->entry;
     struct qry_index_property property = { 0 };
-    bool geospatial = false, vector = false;
+    bool geospatial = false;
+    size_t dimension = 0;
     if (node->type != YAML_MAPPING_NODE)
         return BAD_AT(node, "a property must be a mapping with a name");
     for (yaml_node_pair_t *pair = node->data.mapping.pairs.start;
@@ -103,9 +126,7 @@ static struct base_status take_property(struct walk *walk, yaml_node_t *node)
         } else if (base_bytes_eq_str(text, "mode")) {
             BASE_TRY(want_choice(value, "mode", WORDS("geospatial"), WORDS("null"), &geospatial));
         } else if (base_bytes_eq_str(text, "vectorConfig")) {
-            vector = value->type == YAML_MAPPING_NODE;
-            if (!vector && !is_null(value))
-                return BAD_AT(value, "vectorConfig must be a mapping");
+            BASE_TRY(take_dimension(walk, value, &dimension));
         } else {
             return BAD_AT(key, "unknown key %.*s of a property", BASE_FMT(text));
         }
@@ -114,9 +135,13 @@ static struct base_status take_property(struct walk *walk, yaml_node_t *node)
         return BAD_AT(node, "a property has no name");
     if (entry->property_count == QRY_INDEX_PROPERTIES_MAX)
         return BAD_AT(node, "more than %d properties", QRY_INDEX_PROPERTIES_MAX);
+    if (dimension > 0 && entry->vector.dimension > 0)
+        return BAD_AT(node, "an index can have only one vector");
     entry->geospatial |= geospatial;
-    entry->vector |= vector;
-    if (!vector)
+    if (dimension > 0)
+        entry->vector =
+            (struct qry_vector_property){ .name = property.name, .dimension = dimension };
+    else
         entry->properties[entry->property_count++] = property;
     return BASE_STATUS_OK;
 }

@@ -191,3 +191,25 @@ void qry_cover_improve(const struct qry_cover_problem *p, struct qry_cover *best
     }
     free(s.candidates);
 }
+
+void qry_cover_by_vector(const struct qry_cover_problem *p, struct qry_cover *cover)
+{
+    const struct qry_conjunction *c = p->conjunction;
+    bool ancestor = c->ancestor.len > 0 && p->order_count > 0;
+    const struct search s = { .problem = p,
+                              .wanted = qry_filter_bit(c->equal_count + ancestor) - 1 };
+    for (const struct qry_index *index = p->indexes;
+         index < p->indexes + p->index_count && *p->steps <= QRY_PLAN_STEPS_MAX; index++) {
+        *p->steps += p->order_count;
+        if (!qry_vector_property_same(index->vector, p->query->vector) ||
+            !qry_index_is_complete(index, p->query->kind, p->timestamp) ||
+            !ends_in_orders(p, index) || (index->ancestor && c->ancestor.len == 0))
+            continue;
+        bool has_lead = index->property_count > p->order_count;
+        if (has_lead == (c->equal_count > 0) && covered_by(&s, index, 0) == s.wanted) {
+            cover->indexes[0] = index;
+            cover->count = 1;
+            return;
+        }
+    }
+}

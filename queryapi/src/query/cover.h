@@ -40,6 +40,8 @@ struct qry_cover {
 
 /* Replaces *best if it finds a better cover. */
 void qry_cover_improve(const struct qry_cover_problem *problem, struct qry_cover *best);
+/* Sets *cover if one vector index of the query's vector covers all filters. */
+void qry_cover_by_vector(const struct qry_cover_problem *problem, struct qry_cover *cover);
 /* Gives each of an index's first `lead` properties an equality, if possible one that is not
  * `covered`. Returns these equalities; 0: a property has none. `equal_of` may be NULL. */
 qry_filter_set qry_cover_assign(const struct qry_conjunction *conjunction,

@@ -17,6 +17,7 @@ struct planning {
     uint64_t timestamp;
     bool any_ties;  /* indexes suffice whatever the direction of their keys is */
     bool in_memory; /* where no index fits */
+    bool by_vector; /* only vector indexes count */
     struct base_arena *arena;
     struct qry_plan *plan;
     struct qry_order *orders; /* those that the suffix has */
@@ -54,20 +55,6 @@ static void scan_property(struct planning *p, struct base_bytes property, struct
 
 /* ---- composite indexes ---- */
 
-/* The definitions may be gone before the plan is. */
-static const struct qry_index *copy_index(const struct qry_index *index, struct base_arena *arena)
-{
-    struct qry_index *copy = BASE_NEW(arena, struct qry_index);
-    *copy = *index;
-    copy->kind = base_bytes_dup(arena, index->kind);
-    copy->properties = BASE_NEW_ARRAY(arena, struct qry_index_property, index->property_count + 1);
-    for (size_t i = 0; i < index->property_count; i++)
-        copy->properties[i] =
-            (struct qry_index_property){ base_bytes_dup(arena, index->properties[i].name),
-                                         index->properties[i].descending };
-    return copy;
-}
-
 static void scan_composite(struct planning *p, const struct qry_index *index)
 {
     struct base_buf prefix = { 0 };
@@ -80,7 +67,9 @@ static void scan_composite(struct planning *p, const struct qry_index *index)
     }
     for (size_t i = 0; i < lead; i++)
         qry_rank_put(&prefix, p->c->equals[equal_of[i]].value, index->properties[i].descending);
-    add_scan(p, &prefix, copy_index(index, p->arena), BASE_BYTES_EMPTY);
+    struct qry_index *copy = BASE_NEW(p->arena, struct qry_index);
+    *copy = qry_index_copy(index, p->arena); /* The definitions may be gone before the plan is. */
+    add_scan(p, &prefix, copy, BASE_BYTES_EMPTY);
 }
 
 static void improve(const struct planning *p, bool reverse, bool any_ties, struct qry_cover *cover)
@@ -95,7 +84,9 @@ static void improve(const struct planning *p, bool reverse, bool any_ties, struc
                                                .reverse = reverse,
                                                .any_ties = any_ties,
                                                .steps = p->steps };
-    if (cover->count != 1)
+    if (p->by_vector)
+        qry_cover_by_vector(&problem, cover);
+    else if (cover->count != 1)
         qry_cover_improve(&problem, cover);
 }
 
@@ -185,11 +176,25 @@ static void scan_missing(struct planning *p, const struct qry_index *missing)
     qry_sources_make(p->plan, p->indexes, p->index_count, p->timestamp, p->arena);
 }
 
+static struct base_status scan_vectors(struct planning *p)
+{
+    struct qry_cover cover = { 0 };
+    improve(p, false, false, &cover);
+    if (cover.count == 0)
+        return base_status_make(BASE_FAILED_PRECONDITION, "no vector index fits");
+    scan_cover(p, &cover);
+    use_directions(p, false, false);
+    p->plan->by_vector = true;
+    return BASE_STATUS_OK;
+}
+
 static struct base_status choose_scans(struct planning *p, struct qry_index *missing)
 {
     const struct qry_conjunction *c = p->c;
     bool plain = c->equal_count == 0 && c->ancestor.len == 0;
     struct qry_cover cover = { 0 };
+    if (p->by_vector)
+        return scan_vectors(p);
     /* By key: the kind's rows, or those of the equalities; the ancestor is a range of paths. */
     if (p->order_count == 0) {
         improve(p, false, true, &cover);
@@ -470,6 +475,25 @@ struct base_status qry_plans_make(struct qry_query *q, const struct qry_index *i
     all.any_ties = true;
     steps = 0;
     return plan_any_sequence(&all, q, *plans, missing);
+}
+
+bool qry_plans_make_by_vector(struct qry_query *q, const struct qry_index *indexes,
+                              size_t index_count, uint64_t timestamp, struct base_arena *arena,
+                              struct qry_plan **plans)
+{
+    size_t steps = 0;
+    struct qry_index unused;
+    const struct planning all = { .steps = &steps,
+                                  .q = q,
+                                  .indexes = indexes,
+                                  .index_count = index_count,
+                                  .timestamp = timestamp,
+                                  .by_vector = true,
+                                  .arena = arena };
+    if (q->vector.dimension == 0)
+        return false;
+    *plans = BASE_NEW_ARRAY(arena, struct qry_plan, q->conjunction_count);
+    return base_status_drop(plan_any_sequence(&all, q, *plans, &unused)) == BASE_OK;
 }
 
 bool qry_plans_make_in_memory(const struct qry_query *q, const struct qry_index *indexes,

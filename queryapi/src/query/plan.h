@@ -50,6 +50,7 @@ struct qry_plan {
     bool unbounded;                 /* no upper */
     bool within_ancestor;           /* so are all paths between the two */
     struct qry_sources *sources;    /* not NULL: its one scan is of an index that is missing */
+    bool by_vector;                 /* its one scan is of a vector index */
     bool has_forward_cover; /* composite indexes could serve its orders, read as they are stored */
 };
 
@@ -61,6 +62,12 @@ struct base_status qry_plans_make(struct qry_query *query, const struct qry_inde
                                   size_t index_count, uint64_t timestamp, struct base_arena *arena,
                                   struct qry_plan **plans,
                                   struct qry_index *missing) BASE_MUST_CHECK;
+/* The same with one forward scan of a vector index for each conjunction. The rows of such a scan do
+ * not tell which is an entity's first, so an entity may come several times. False: the query has no
+ * vector, or the indexes do not suffice. */
+bool qry_plans_make_by_vector(struct qry_query *query, const struct qry_index *indexes,
+                              size_t index_count, uint64_t timestamp, struct base_arena *arena,
+                              struct qry_plan **plans) BASE_MUST_CHECK;
 /* For a query that qry_plans_make has refused: plans in memory for the conjunctions that lack their
  * index. Their orders are those of the recommended one. False: no index could have so many
  * properties. */

@@ -293,7 +293,7 @@ enum qry_first qry_row_is_first(const struct qry_plan *plan, struct base_bytes r
 {
     const struct qry_query *q = plan->query;
     enum qry_first first = QRY_FIRST;
-    for (size_t i = 0; row_value.len > 0 && i < q->order_count; i++) {
+    for (size_t i = 0; row_value.len > 0 && !plan->by_vector && i < q->order_count; i++) {
         enum qry_first one = q->orders[i].output ? QRY_FIRST : judge_order(plan, row_value, i);
         if (one == QRY_NOT_FIRST)
             return one;

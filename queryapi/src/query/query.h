@@ -80,6 +80,7 @@ struct qry_query {
     size_t projected_count;
     int32_t offset, limit;                      /* limit -1: none */
     struct base_bytes start_cursor, end_cursor; /* without a token; or empty */
+    struct qry_vector_property vector; /* of a find_nearest that a vector index could serve */
     uint64_t shape; /* hash of the filters and orders, for cursors of format 2 (cursor.h) */
 };
 

@@ -75,6 +75,7 @@ struct qry_server {
     struct qry_changed *changed;   /* databases written to lately (upkeep.c) */
     struct qry_changed *expiring;  /* those of them that got an unindexed expiry */
     struct qry_declared *declared; /* NULL, or an emulator's index files (declared.h) */
+    struct qry_code_cache *codes;  /* NULL, or pages of vector indexes (code_cache.h) */
     struct base_buf reset_mark;    /* of the list of databases that the last reset emptied */
     struct qry_ledger *ledger;     /* NULL: this server keeps none */
     struct ch_mutex ledger_turn;   /* held during a transaction on it (book.c) */

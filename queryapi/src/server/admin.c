@@ -135,6 +135,12 @@ static qry_operation *operation_of(struct qry_request *request, bool creates, ui
     return out;
 }
 
+/* This API cannot express a vector index, and gcloud would delete what it does not know. */
+static bool is_shown(const struct qry_index *index)
+{
+    return index->vector.dimension == 0;
+}
+
 /* *index: the one with this id, or NULL. It is part of *definitions, which the caller drops. */
 static CH_WAITS struct base_status find_index(struct qry_request *request, uint64_t id,
                                               struct qry_definitions **definitions,
@@ -143,7 +149,7 @@ static CH_WAITS struct base_status find_index(struct qry_request *request, uint6
     *index = NULL;
     BASE_TRY(qry_catalog_reload(request, definitions));
     for (size_t i = 0; i < (*definitions)->count; i++)
-        if ((*definitions)->indexes[i].id == id)
+        if ((*definitions)->indexes[i].id == id && is_shown(&(*definitions)->indexes[i]))
             *index = &(*definitions)->indexes[i];
     return BASE_STATUS_OK;
 }
@@ -228,7 +234,7 @@ struct base_status qry_admin_list_indexes(struct qry_request *request, void *mes
     size_t most = in->page_size > 0 ? (size_t)in->page_size : SIZE_MAX;
     out->indexes = BASE_NEW_ARRAY(request->arena, admin_index *, definitions->count + 1);
     for (size_t i = 0; i < definitions->count; i++) { /* they are sorted by id */
-        if (definitions->indexes[i].id <= after)
+        if (definitions->indexes[i].id <= after || !is_shown(&definitions->indexes[i]))
             continue;
         admin_index *index = index_message(request, &definitions->indexes[i]);
         if (!ch_list_filter_matches(&filter, &index->base))
@@ -266,7 +272,8 @@ struct base_status qry_index_operations(struct qry_request *request,
     BASE_TRY(qry_catalog_reload(request, &definitions));
     for (size_t i = 0; i < definitions->count; i++) {
         const struct qry_index *index = &definitions->indexes[i];
-        if (index->state == QRY_INDEX_BUILDING || index->state == QRY_INDEX_DELETING)
+        if (is_shown(index) &&
+            (index->state == QRY_INDEX_BUILDING || index->state == QRY_INDEX_DELETING))
             qry_operation_add(
                 request->arena, list,
                 operation_of(request, index->state == QRY_INDEX_BUILDING, index->id, index));

@@ -3,7 +3,11 @@
  *
  * gcloud and Terraform compare what they read with what they sent, and delete what differs. So an
  * index that would read differently is also kept in the database's settings, as it was stated. One
- * that no query needs, such as a vector index, is only there. */
+ * that no query needs is only there.
+ *
+ * So is a vector index that was stated below the feature level of such indexes. It is built when it
+ * is created again, and keeps its id. The statement of any other vector index has the state READY,
+ * and is shown only while that index exists. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -12,6 +16,7 @@
 
 #include "base/codec.h"
 #include "build/build.h"
+#include "chassis/version.h"
 #include "operations.h"
 #include "settings.h"
 
@@ -37,7 +42,7 @@ struct stated {
 /* An index as clients see it. */
 struct entry {
     struct stated stated;
-    const char *id; /* a number; of one that is not needed, "u" and a hash */
+    const char *id; /* a number; of a statement that stands alone, "u" and a hash */
     ProtobufCBinaryData failure;
     ADMIN(Index__State) state;
 };
@@ -94,10 +99,21 @@ static struct base_status stated_of(admin_index *in, struct base_arena *arena, s
     plain->ancestor = in->query_scope == INDEX(QUERY_SCOPE__COLLECTION_RECURSIVE);
     plain->properties = BASE_NEW_ARRAY(arena, property *, in->n_fields);
     for (size_t i = 0; i < in->n_fields; i++) {
-        if (in->fields[i]->value_mode_case != VALUE_MODE(ORDER))
-            return BASE_STATUS_OK; /* a search for vectors reads the entities */
+        if (in->fields[i]->value_mode_case != VALUE_MODE(VECTOR_CONFIG))
+            continue;
+        if (plain->vector)
+            return BAD("An index can have only one field with a vector_config.");
+        plain->vector = CH_MESSAGE(arena, Strata__Queryapi__V1__Index__Vector,
+                                   strata__queryapi__v1__index__vector);
+        plain->vector->name =
+            ch_data_of(qry_unquoted(ch_bytes_of(in->fields[i]->field_path), arena));
+        plain->vector->dimension = (uint32_t)in->fields[i]->vector_config->dimension;
+    }
+    for (size_t i = 0; i < in->n_fields; i++) {
         struct base_bytes name = qry_unquoted(ch_bytes_of(in->fields[i]->field_path), arena);
         bool is_key = base_bytes_eq_str(name, "__name__") || base_bytes_eq_str(name, "__key__");
+        if (in->fields[i]->value_mode_case != VALUE_MODE(ORDER) || (is_key && plain->vector))
+            continue;
         property *added = plain->properties[plain->n_properties++] =
             CH_MESSAGE(arena, property, strata__queryapi__v1__index__property);
         added->name = ch_data_of(is_key ? LIT("__key__") : name);
@@ -107,7 +123,7 @@ static struct base_status stated_of(admin_index *in, struct base_arena *arena, s
     if (keys == in->n_fields)
         return BASE_STATUS_OK;
     BASE_TRY(qry_index_of_proto(plain, arena, &out->index));
-    out->needed = out->index.ancestor || out->index.property_count > 1 ||
+    out->needed = plain->vector || out->index.ancestor || out->index.property_count > 1 ||
                   out->index.key_descending != out->index.properties[0].descending;
     return BASE_STATUS_OK;
 }
@@ -118,13 +134,39 @@ static struct base_status stated_decode(ProtobufCBinaryData bytes, struct base_a
     ProtobufCMessage *message;
     BASE_TRY(ch_proto_decode(&google__firestore__admin__v1__index__descriptor, ch_bytes_of(bytes),
                              arena, &message));
-    return stated_of((admin_index *)message, arena, out);
+    /* 1.5.0 has stored any vector_config, and such a statement needs no index. */
+    return base_status_unless(stated_of((admin_index *)message, arena, out), BASE_INVALID_ARGUMENT);
+}
+
+/* Whether the statement is shown also without an index. */
+static bool stands_alone(const struct stated *stated)
+{
+    return !stated->needed ||
+           (stated->index.vector.dimension > 0 && stated->message->state != INDEX(STATE__READY));
 }
 
 static bool stated_same(const struct stated *a, const struct stated *b)
 {
     return a->needed && b->needed ? qry_index_same(&a->index, &b->index)
                                   : base_bytes_eq(a->bytes, b->bytes);
+}
+
+static admin_field *vector_field(const Strata__Queryapi__V1__Index__Vector *vector,
+                                 struct base_arena *arena)
+{
+    admin_field *field =
+        CH_MESSAGE(arena, admin_field, google__firestore__admin__v1__index__index_field);
+    field->field_path = vector->name;
+    field->value_mode_case = VALUE_MODE(VECTOR_CONFIG);
+    field->vector_config =
+        CH_MESSAGE(arena, ADMIN(Index__IndexField__VectorConfig),
+                   google__firestore__admin__v1__index__index_field__vector_config);
+    field->vector_config->dimension = (int32_t)vector->dimension;
+    field->vector_config->type_case = INDEX(INDEX_FIELD__VECTOR_CONFIG__TYPE_FLAT);
+    field->vector_config->flat =
+        CH_MESSAGE(arena, ADMIN(Index__IndexField__VectorConfig__FlatIndex),
+                   google__firestore__admin__v1__index__index_field__vector_config__flat_index);
+    return field;
 }
 
 /* How an index reads that nobody has stated otherwise. It borrows nothing from `index`. */
@@ -138,7 +180,7 @@ static admin_index *plain_message(const struct qry_index *index, struct base_are
     out->query_scope = plain->ancestor ? INDEX(QUERY_SCOPE__COLLECTION_RECURSIVE)
                                        : INDEX(QUERY_SCOPE__COLLECTION_GROUP);
     out->density = INDEX(DENSITY__SPARSE_ALL);
-    out->fields = BASE_NEW_ARRAY(arena, admin_field *, plain->n_properties);
+    out->fields = BASE_NEW_ARRAY(arena, admin_field *, plain->n_properties + 1);
     for (size_t i = 0; i < plain->n_properties; i++) {
         ProtobufCBinaryData name = plain->properties[i]->name;
         admin_field *field = out->fields[out->n_fields++] =
@@ -147,6 +189,10 @@ static admin_index *plain_message(const struct qry_index *index, struct base_are
             base_bytes_eq_str(ch_bytes_of(name), "__key__") ? ch_data_str("__name__") : name;
         field->value_mode_case = VALUE_MODE(ORDER);
         field->order = plain->properties[i]->descending ? ORDER(DESCENDING) : ORDER(ASCENDING);
+    }
+    if (plain->vector) {
+        out->fields[out->n_fields++] = vector_field(plain->vector, arena);
+        out->state = INDEX(STATE__READY);
     }
     return out;
 }
@@ -203,16 +249,19 @@ static struct base_status listing_fill(const struct qry_definitions *definitions
     for (size_t i = 0; i < settings->n_stated_indexes; i++) {
         struct stated stated;
         BASE_TRY(stated_decode(settings->stated_indexes[i], arena, &stated));
+        struct entry *entry = nullptr;
         for (size_t k = 0; k < built; k++)
             if (stated_same(&out->entries[k].stated, &stated))
-                out->entries[k].stated.message = stated.message;
-        if (!stated.needed)
-            out->entries[out->count++] = (struct entry){
-                .stated = stated,
-                .id = base_arena_printf(arena, "u%016" PRIx64,
-                                        base_hash(stated.bytes.data, stated.bytes.len, 0)),
-                .state = INDEX(STATE__READY)
-            };
+                entry = &out->entries[k];
+        if (!entry && stands_alone(&stated)) {
+            entry = &out->entries[out->count++];
+            *entry = (struct entry){ .stated = stated, .state = INDEX(STATE__READY) };
+        }
+        if (entry)
+            entry->stated.message = stated.message;
+        if (stands_alone(&stated))
+            entry->id = base_arena_printf(arena, "u%016" PRIx64,
+                                          base_hash(stated.bytes.data, stated.bytes.len, 0));
     }
     return BASE_STATUS_OK;
 }
@@ -332,22 +381,28 @@ struct base_status qry_firestore_index_create(struct qry_request *request, void 
         return BAD("An index is required, and one kind as its collection group.");
     BASE_TRY(index_check(in->index));
     in->index->name = ch_data_of(kind);
-    in->index->state = INDEX(STATE__STATE_UNSPECIFIED);
+    bool has_vector = false;
+    bool vectors_wait = ch_cell_level(request->server->env) < QRY_VECTOR_INDEX_LEVEL;
+    for (size_t i = 0; i < in->index->n_fields; i++)
+        has_vector |= in->index->fields[i]->value_mode_case == VALUE_MODE(VECTOR_CONFIG);
+    in->index->state =
+        has_vector && !vectors_wait ? INDEX(STATE__READY) : INDEX(STATE__STATE_UNSPECIFIED);
     if (!in->index->density)
         in->index->density = INDEX(DENSITY__SPARSE_ALL);
     BASE_TRY(stated_of(in->index, request->arena, &stated));
     BASE_TRY(listing_read(request, &listing));
     const struct entry *entry = entry_like(&listing, &stated);
-    if (entry)
+    if (entry && (stands_alone(&stated) || entry->stated.index.id != 0))
         return base_status_make(BASE_ALREADY_EXISTS, "index already exists: %s", entry->id);
     /* The settings come first: a statement without its index is never shown. */
     struct restating wanted = {
         &stated,
-        !stated.needed ||
+        stands_alone(&stated) ||
             !ch_proto_equal(&in->index->base, &plain_message(&stated.index, request->arena)->base)
     };
-    BASE_TRY(qry_settings_change(request, restate, &wanted));
-    if (stated.needed) {
+    if (!entry)
+        BASE_TRY(qry_settings_change(request, restate, &wanted));
+    if (!stands_alone(&stated)) {
         bool was_there;
         uint64_t id;
         BASE_TRY(qry_index_add(request, &stated.index, &was_there, &id));

@@ -8,6 +8,7 @@
 #include "attempts.h"
 #include "chassis/sim.h"
 #include "entity/indexed.h"
+#include "entity/mask.h"
 
 enum {
     WHOLE_BYTES = 1 << 10, /* a smaller row is not worth decoding twice */
@@ -39,6 +40,42 @@ static CH_WAITS size_t *whole_bytes_of(const struct qry_committing *c)
     return whole_bytes;
 }
 
+static bool holds_indexed_vector(const struct qry_definitions *definitions, struct base_bytes kind,
+                                 struct base_bytes property, struct base_arena *arena)
+{
+    for (size_t i = 0; definitions && i < definitions->count; i++) {
+        const struct qry_index *index = &definitions->indexes[i];
+        struct qry_path path;
+        if (index->vector.dimension == 0 || !base_bytes_eq(index->kind, kind))
+            continue;
+        BASE_ASSERT(base_status_drop(qry_path_parse(index->vector.name, arena, &path)) == BASE_OK);
+        if (base_bytes_eq(path.names[0], property))
+            return true;
+    }
+    return false;
+}
+
+/* A vector index has rows for values that are excluded from the other indexes. So a property that
+ * holds its vector stays whole. If the definitions turn out outdated, the commit reads again. */
+static void keep_indexed(const struct qry_committing *c, const qry_key *key, qry_entity *entity,
+                         struct base_arena *arena)
+{
+    struct base_bytes kind = ch_bytes_of(key->path[key->n_path - 1]->kind);
+    qry_property **whole = BASE_NEW_ARRAY(arena, qry_property *, entity->n_properties);
+    size_t whole_count = 0, others = 0;
+    for (size_t i = 0; i < entity->n_properties; i++) {
+        qry_property *property = entity->properties[i];
+        if (holds_indexed_vector(c->definitions, kind, ch_bytes_of(property->key), arena))
+            whole[whole_count++] = property;
+        else
+            entity->properties[others++] = property;
+    }
+    entity->n_properties = others;
+    qry_entity_keep_indexed(entity);
+    for (size_t i = 0; i < whole_count; i++)
+        entity->properties[entity->n_properties++] = whole[i];
+}
+
 static CH_WAITS struct base_bytes trim(void *self, size_t index, const struct txn_value *row)
 {
     struct trimming *trimming = self;
@@ -58,7 +95,7 @@ static CH_WAITS struct base_bytes trim(void *self, size_t index, const struct tx
         base_status_drop(qry_stored_decode(row, &stored)) != BASE_OK ||
         base_status_drop(qry_stored_entity(&stored, &trimming->decoded, &entity)) != BASE_OK)
         return row->value;
-    qry_entity_keep_indexed(entity);
+    keep_indexed(c, c->changes.items[index].key, entity, &trimming->decoded);
     struct base_bytes trimmed = qry_stored_encode(stored.created, entity, &trimming->decoded);
     if (trimmed.len >= row->value.len)
         return row->value;

@@ -14,6 +14,7 @@
 #include "chassis/rights.h"
 #include "chassis/tick.h"
 #include "control.h"
+#include "find/code_cache.h"
 #include "find/declared.h"
 #include "ledger/ledger.h"
 #include "leave.h"
@@ -392,6 +393,7 @@ static CH_WAITS void stop_server(void *self)
     qry_upkeep_free(server);
     base_buf_free(&server->reset_mark);
     qry_declared_free(server->declared);
+    qry_code_cache_free(server->codes);
     qry_catalog_free(&server->catalog);
     qry_guesses_free(&server->guesses);
     txn_client_free(server->txn);

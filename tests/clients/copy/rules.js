@@ -138,11 +138,12 @@ async function checking(from, to, source, target) {
 async function leavingOut(from, to, source) {
   const copy = copier('datastore', source, to, 'odd'), many = count => range(count).map(i => ascending(`p${i}`));
   const index = (kind, fields, more) => ({ name: `${kindsOf('odd')}/${kind}/indexes/1`, state: 'READY', ...DATASTORE_INDEX, fields: [...fields, ascending('__name__')], ...more });
-  const omitted = [index('Vector', [{ fieldPath: 'v', vectorConfig: { dimension: 3, flat: {} } }]), index('Native', many(2), { apiScope: 'ANY_API', queryScope: 'COLLECTION' }),
+  const omitted = [index('Native', many(2), { apiScope: 'ANY_API', queryScope: 'COLLECTION' }),
     index('Mongo', many(2), { apiScope: 'MONGODB_COMPATIBLE_API' }), index('Unique', many(2), { unique: true }), index('Failed', many(2), { state: 'NEEDS_REPAIR' }),
     index('Array', [{ fieldPath: 'a', arrayConfig: 'CONTAINS' }, ascending('b')]), index('Search', [{ fieldPath: 'a', searchConfig: {} }]), index('Wide', many(101))];
   const copied = [index('Full', many(100)), index('Scoped', many(2), { queryScope: 'COLLECTION' }), index('Building', many(2), { state: 'CREATING' }),
-    index('Single', many(1)), index('Keys', [], { fields: [descending('__name__')] }), index('Quoted', [ascending('`a-b`'), descending('c')])];
+    index('Single', many(1)), index('Keys', [], { fields: [descending('__name__')] }), index('Quoted', [ascending('`a-b`'), descending('c')]),
+    index('Vector', [], { fields: [ascending('a'), ascending('__name__'), { fieldPath: 'v', vectorConfig: { dimension: 3, flat: {} } }] })];
   const kindOf = ({ name }) => name.split('/').at(-3);
   await commit(from, 'odd', tasks(1));
   await from.call('UpdateField', { field: { name: `${kindsOf('odd')}/Task/fields/notes`, indexConfig: {} }, updateMask: { paths: ['index_config'] } });

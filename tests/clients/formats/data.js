@@ -157,6 +157,16 @@ async function awaitBackfills() {
   })));
 }
 
+// Level 8: a vector index. A release below that level skips its definition.
+const point = x => ({ meaning: 31, excludeFromIndexes: true, arrayValue: { values: [x, 0.1, -7].map(doubleValue => ({ doubleValue })) } });
+async function makePlaces() {
+  const mutations = range(1, 40).map(id => ({ upsert: { key: { path: [{ kind: 'Place', id }] }, properties: { at: point(id / 3) } } }));
+  assert.strictEqual((await post('commit', { mode: 'NON_TRANSACTIONAL', mutations })).error, undefined);
+  strata('index', 'load', '--project', 'kept', `${__dirname}/places.yaml`);
+}
+const nearestPlaces = async () => entitiesOf(await post('runQuery', { query: { kind: [{ name: 'Place' }],
+  findNearest: { vectorProperty: { name: 'at' }, queryVector: point(5.1), distanceMeasure: 'EUCLIDEAN', limit: 3 } } }));
+
 // Level 4: the audit log. The command fails at an earlier level, whose archives lack this question.
 const audited = () => `${attempt('audit', '--json', '--resource', 'strata entity-groups').stdout}`.split('\n').filter(Boolean)
   .map(line => JSON.parse(line)).map(({ sequence, time, details }) => [sequence, time, details]);
@@ -267,6 +277,7 @@ const QUESTIONS = {
   byUser,
   byInnerKey,
   byForeignKey,
+  nearestPlaces,
   audited,
   rows: () => rowsOf('events'),
   viewed: () => viewed().catch(error => assert.match(error.message, /^3 INVALID_ARGUMENT: Table not found: latest$/)),
@@ -307,6 +318,7 @@ async function makeAll(folder) {
   await makeMaterialized([...MATERIALIZED, SPARSE]);
   await makeAccounts();
   await makeLinks();
+  await makePlaces();
   await post('allocateIds', { keys: [{ path: [{ kind: 'Note' }] }] }); // Level 8: the stored counter of ids.
   await makeEnded(folder);
   await transfer(8);

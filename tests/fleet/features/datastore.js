@@ -89,6 +89,20 @@ const DATASTORE = [{
     assert.deepStrictEqual(await orderIds(client, "SELECT * FROM Refund WHERE to = KEY(DATABASE('bank'), Account, 'zoe')"), [2]);
   },
 }, {
+  name: 'a vector index',
+  point: x => ({ meaning: 31, excludeFromIndexes: true, arrayValue: { values: [{ doubleValue: x }, { doubleValue: 50 }] } }),
+  async use(client) {
+    const yaml = 'indexes:\n- kind: Place\n  properties:\n  - name: at\n    vectorConfig: {dimension: 2, flat: {}}\n';
+    await upsert(client, 'orders', range(100).map(i => ({ key: { path: [{ kind: 'Place', id: i + 1 }] }, properties: { at: this.point(i + 1) } })));
+    await client.strata('index', 'load', client.file('places.yaml', yaml), '--database', 'orders');
+  },
+  async verify(client) {
+    const findNearest = { vectorProperty: { name: 'at' }, queryVector: this.point(40.2), distanceMeasure: 'EUCLIDEAN', limit: 3 };
+    const { batch, explainMetrics } = await client.datastore('runQuery', 'orders', { query: { kind: [{ name: 'Place' }], findNearest }, explainOptions: { analyze: true } });
+    assert.deepStrictEqual(batch.entityResults.map(({ entity }) => Number(entity.key.path[0].id)), [40, 41, 39]);
+    assert.match(JSON.stringify(explainMetrics.planSummary), /at VECTOR/);
+  },
+}, {
   name: 'a deleted index that waits for its drop',
   index: (client, ...args) => client.strata('index', ...args, '--database', 'orders'),
   load(client) {

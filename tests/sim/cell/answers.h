@@ -31,6 +31,13 @@ int64_t writers_newest_us(void);
  * begun, and commits. It leaves the checker's model and query as they were. */
 void implicit_transaction_check(const struct model_checker *of, struct ds_api *api) CH_WAITS;
 
+/* ---- answers_vectors.c ---- */
+
+/* Stores entities with vectors, and builds their indexes. */
+void vectors_start(struct model_checker *w, struct ds_api *api) CH_WAITS;
+/* Checks some searches, before and after it changes some of those entities. */
+void vectors_check_some(struct model_checker *w, struct ds_api *api) CH_WAITS;
+
 /* ---- answers_shortcuts.c ---- */
 
 /* Prints the shortcuts that no seed of the last swarm took, and returns their number. */

@@ -25,7 +25,17 @@ static const char *const shortcuts[] = {
     "queryapi counted in bulk",
     "queryapi plain rows taken",
     "queryapi jumped from a row that fails",
+    "queryapi checked scan read a bulk page",
     "queryapi rest of a distinct value skipped",
+    "queryapi hole of a distinct value passed",
+    "queryapi page cut at a hole",
+    /* A search for vectors reads codes in place of entities, and caches them (R10). */
+    "queryapi entities ruled out by their codes",
+    "queryapi cached codes unchanged",
+    "queryapi cached codes read again in part",
+    "queryapi cached codes newer than the search",
+    "txlayer changes listed",
+    "txlayer spread changes listed",
     /* A sum reads its index again for arrays, but no further than it must. */
     "queryapi sum took the elements of arrays",
     "queryapi sum found its last element",
@@ -91,6 +101,7 @@ static const char *const shortcuts[] = {
     "tablet page counted",
     "tablet page not served",
     "tablet rows taken alike",
+    "tablet rest of a prefix passed over",
     "tablet dense keys read",
     "tablet keys sought in parallel",
     /* Only a read of the past looks into history files (ADR 0050). */

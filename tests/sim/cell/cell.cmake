@@ -9,7 +9,8 @@ if(TARGET backup_core AND TARGET clustermgr_core AND TARGET blockstore_core AND 
     ${here}/cell_level.c ${here}/cell_partial.c ${here}/cell_endpoints.c ${here}/test_partial.c ${here}/test_stalls.c
     ${here}/test_recover_machines.c ${here}/test_recover_table.c ${here}/test_recover_trash.c ${here}/recover_faults.c ${here}/recover_writes.c ${here}/recover_backup.c
     ${here}/cell_past.c ${here}/test_history.c ${here}/test_late_writes.c ${here}/recover_history.c
-    ${here}/test_answers.c ${here}/answers_writers.c ${here}/answers_implicit.c ${here}/answers_shortcuts.c ${here}/test_restores.c ${here}/restores_readers.c
+    ${here}/test_answers.c ${here}/answers_writers.c ${here}/answers_implicit.c ${here}/answers_vectors.c ${CMAKE_SOURCE_DIR}/tests/layer/queryapi/vectors.c
+    ${here}/answers_shortcuts.c ${here}/test_restores.c ${here}/restores_readers.c
     ${model}/model.c ${model}/model_json.c ${model}/model_checks.c ${model}/model_metadata.c ${model}/bed_calls.c
     DEPS backup_core clustermgr_core queryapi_core queryapi_checker txlayer_core txlayer_client tablet_core tablet_client blockstore_core blockstore_client consensus chassis
          history_checker excused base proto_firestore_admin_v1 proto_health

@@ -11,14 +11,16 @@
 #include "answers.h"
 #include "seeds.h"
 #include "swarm.h"
+#include "vectors.h"
 
 #define TEXT(...) base_arena_printf(&w->t->arena, __VA_ARGS__)
 
 enum { SEEDS = 60, SEEDS_FOR_SHORTCUTS = 20, RUN_S = 20000 };
 enum {
-    PHASES = 4,   /* Each has another share of deleted entities. */
-    QUERIES = 12, /* A phase has so many. */
-    JOINS = 3,    /* So many are counted after each query. */
+    PHASES = 4,        /* Each has another share of deleted entities. */
+    QUERIES = 12,      /* A phase has so many. */
+    JOINS = 3,         /* So many are counted after each query. */
+    VECTORS_EVERY = 3, /* queries */
     RECENT_QUERIES = 4,
     INDEXES_KEPT = 4,
     SIDE_READERS = 3,
@@ -140,10 +142,11 @@ static CH_WAITS void delete_some_indexes(struct model_checker *w)
 {
     const Strata__Queryapi__V1__ListReply *list = call(w, LIST_INDEXES, "{}");
 
-    for (size_t i = 0; list->n_indexes > INDEXES_KEPT && i < list->n_indexes; i++) {
+    for (size_t i = 0; list->n_indexes > INDEXES_KEPT + VECTOR_INDEXES && i < list->n_indexes;
+         i++) {
         struct base_status status = BASE_STATUS_OK;
 
-        if (list->indexes[i]->ready && pick(w, 2))
+        if (list->indexes[i]->ready && !list->indexes[i]->vector && pick(w, 2))
             model_send(w, DELETE_INDEX, TEXT("{'id':'%" PRIu64 "'}", list->indexes[i]->id),
                        &status);
         MUST(!base_failed(status) || (world.crashes && status.code == BASE_NOT_FOUND), "%s",
@@ -261,6 +264,7 @@ static void run(void *arg)
         begin_later_generation();
     writers_start(&world.api, world.crashes);
     writers_model_at(&reader->w.model, INT64_MAX);
+    vectors_start(&reader->w, &world.api);
     if (cell.options.spread)
         cell_shards_move();
     run_beside(faults_main, NULL);
@@ -270,6 +274,8 @@ static void run(void *arg)
         writers_set_density(densities[phase ? cell_below(4) : 0]);
         for (int i = 0; i < QUERIES; i++) {
             check_query(reader);
+            if (i % VECTORS_EVERY == 0)
+                vectors_check_some(&reader->w, &world.api);
             cell_rest(0, CH_S);
         }
     }

@@ -97,6 +97,9 @@ static const char *summary_of(const char *yaml)
         for (size_t k = 0; k < index->property_count; k++)
             base_buf_printf(&out, " %s%.*s", index->properties[k].descending ? "-" : "",
                             BASE_FMT(index->properties[k].name));
+        if (index->vector.dimension)
+            base_buf_printf(&out, " %.*s/%zu", BASE_FMT(index->vector.name),
+                            index->vector.dimension);
         base_buf_put_str(&out, index->key_descending ? " -;" : ";");
     }
     for (size_t i = 0; i < list.note_count; i++)
@@ -136,8 +139,10 @@ Test(index_yaml, takes_what_gcloud_takes_and_notes_what_it_skips)
         { OF_K(A_B) "- {kind: K, properties: [" A_B ", {name: __key__}]}",
           "K a b;4: skipped an index: an earlier" },
         { OF_K(A_B ", {name: c, mode: geospatial}"), "2: skipped an index: the Datastore API" },
-        { OF_K("{name: a}, " VECTOR), "2: skipped an index: find_nearest" },
-        { OF_K(A_B ", " VECTOR), "K a b;2: skipped the vector" },
+        { OF_K(VECTOR), "K v/3;." },
+        { OF_K("{name: a, direction: desc}, {name: __key__}, " VECTOR), "K -a;K -a v/3;." },
+        { OF_K("{name: a}, " VECTOR), "K a v/3;." },
+        { OF_K(A_B ", " VECTOR), "K a b;K a b v/3;." },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const char *summary = summary_of(cases[i][0]);
@@ -175,6 +180,10 @@ static const struct {
       "line 4: a property has no name" },
     { "indexes:\n- kind: A\n  properties: [{name: a, mode: flat}]\n", "line 3: mode" },
     { "indexes:\n- kind: A\n  properties: [{name: a, vectorConfig: 3}]\n", "line 3: vectorConfig" },
+    { OF_K("{name: v, vectorConfig: {flat: {}}}"), "line 3: vectorConfig needs a dimension" },
+    { OF_K("{name: v, vectorConfig: {dimension: 2049}}"),
+      "line 3: vectorConfig needs a dimension" },
+    { OF_K(VECTOR ", " VECTOR), "line 3: an index can have only one vector" },
     { "indexes:\n\n# caf\xe9 au lait\n", "line 3: invalid" },
     { "indexes:\n- properties:\n  - name: a\n", "line 2: an index needs a kind" },
     { "indexes: [\n", "line 2" },

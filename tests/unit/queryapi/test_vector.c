@@ -1,5 +1,8 @@
 /* A vector that is read from an entity's bytes is the one that decoding gives, bit for bit. The
  * reader is sure of all that the encoder writes, or a search would be slow. */
+#include <math.h>
+
+#include "queryapi/index.h"
 #include "find/vector.h"
 
 #include <stdlib.h>
@@ -124,4 +127,56 @@ Test(vector, repeated_names_and_messages_in_pieces)
     }
     base_buf_free(&out);
     cr_assert(seen[QRY_PEEK_FOUND] && seen[QRY_PEEK_NONE] && seen[QRY_PEEK_UNSURE]);
+}
+
+/* ---- codes ---- */
+
+/* Stored indexes have these bytes, and `strata check` expects them again on every processor. */
+Test(vector, a_code_never_changes)
+{
+    const double vector[] = { 0.1, -2.5, 1.0 / 3, 0, 1e-70, 2.49 };
+    struct base_bytes code = qry_vector_code(vector, 6, &arena);
+    struct base_buf hex = { 0 };
+    for (size_t i = 0; i < code.len; i++)
+        base_buf_printf(&hex, "%02x", code.data[i]);
+    cr_assert_str_eq(base_buf_keep_str(&arena, &hex),
+                     "9296ad941832943f50e34d915a5d0c400d97d76960d27d3f05811100007e");
+}
+
+static double draw(uint64_t *random)
+{
+    *random = base_hash(random, sizeof(*random), 1);
+    return (double)(*random >> 11) / 0x1p52 - 1;
+}
+
+/* The two vectors share a direction up to `spread`. Extreme numbers make the greatest sums. */
+Test(vector, a_bound_holds_and_is_narrow_at_any_dimension_angle_and_scale)
+{
+    static double x[QRY_DIMENSIONS_MAX], q[QRY_DIMENSIONS_MAX];
+    static const size_t dimensions[] = { 1, 2, 15, 33, 768, QRY_DIMENSIONS_MAX };
+    static const double scales[] = { 1, 1, 3, -1, 1e-59, 1e59 };
+    uint64_t random = 1;
+    for (size_t round = 0; round < 6 * 6 * 6 * 18; round++) {
+        size_t count = dimensions[round % 6];
+        double spread = pow(10, 1 - (double)(round / 216));
+        for (size_t i = 0; i < count; i++) {
+            double common = round % 5 ? draw(&random) : 1;
+            x[i] = (common + spread * draw(&random)) * scales[round / 6 % 6] / 2;
+            q[i] = (common + spread * draw(&random)) * scales[round / 36 % 6] / 2;
+        }
+        base_arena_reset(&arena);
+        struct base_bytes code = qry_vector_code(x, count, &arena);
+        for (qry_measure measure = QRY_MEASURE(EUCLIDEAN); measure <= QRY_MEASURE(DOT_PRODUCT);
+             measure++) {
+            struct qry_vector_probe probe;
+            if (!qry_vector_probe_make(measure, q, count, &arena, &probe))
+                continue;
+            double cost = qry_vector_cost(measure, qry_vector_distance(measure, x, q, count));
+            double least = qry_vector_least_cost(&probe, code);
+            cr_assert(least <= cost, "round %zu, measure %d: %a > %a", round, measure, least, cost);
+            if (measure == QRY_MEASURE(COSINE) && code.len > 0)
+                cr_assert(cost - least < 0.02 * sqrt(fabs(cost)) + 1e-4, "round %zu: %g, %g", round,
+                          least, cost);
+        }
+    }
 }

@@ -101,6 +101,7 @@ export type Index = {
   kind: string;
   ancestor?: boolean;
   properties?: { name: string; descending?: boolean }[];
+  vector?: { name: string; dimension: number };
   ready?: boolean;
   failure?: string;
   deleting?: boolean;

@@ -212,6 +212,11 @@ static CH_WAITS void story(struct bed *t)
 
 /* ---- the two sizes ---- */
 
+static uint64_t factor_of(enum growth growth, int measure)
+{
+    return growth == FLAT || (growth == PAGED && measure != ROWS) ? FLAT_FACTOR : LINEAR_FACTOR;
+}
+
 /* Linear work must also come in pages: it may not make a request for every few rounds. */
 static bool is_bounded(const char *name, const char *what, enum growth growth, struct cost small,
                        struct cost large)
@@ -219,8 +224,7 @@ static bool is_bounded(const char *name, const char *what, enum growth growth, s
     enum { PAGE_ROUNDS_MIN = 20 };
     bool bounded = large.of[REQUESTS] + large.of[COMMITS] <= 10 * ROUNDS / PAGE_ROUNDS_MIN;
     for (int i = 0; i < MEASURES; i++)
-        bounded &= large.of[i] <=
-                   small.of[i] * (growth == FLAT ? FLAT_FACTOR : LINEAR_FACTOR) + measures[i].slack;
+        bounded &= large.of[i] <= small.of[i] * factor_of(growth, i) + measures[i].slack;
     if (bounded && !getenv("STRATA_GROWTH"))
         return true;
     struct base_buf counts = { 0 };
@@ -228,7 +232,10 @@ static bool is_bounded(const char *name, const char *what, enum growth growth, s
         base_buf_printf(&counts, " %llu to %llu %s;", (unsigned long long)small.of[i],
                         (unsigned long long)large.of[i], measures[i].name);
     fprintf(stderr, "%s: %s%s:%.*s %s\n", name, bounded ? "" : "NOT ",
-            growth == FLAT ? "flat" : "linear", BASE_FMT(base_buf_bytes(&counts)), what);
+            growth == FLAT    ? "flat"
+            : growth == PAGED ? "paged"
+                              : "linear",
+            BASE_FMT(base_buf_bytes(&counts)), what);
     base_buf_free(&counts);
     return bounded;
 }

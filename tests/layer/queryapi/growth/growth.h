@@ -17,6 +17,7 @@
 enum growth {
     FLAT,
     LINEAR, /* at most; a comment says why, unless the answer grows too */
+    PAGED,  /* The rows are linear, but the requests are flat, because pages may grow. */
 };
 
 struct request {
@@ -53,6 +54,7 @@ void growth_check(const char *name, const struct shape *shape);
 #define INDEX(kind, properties) "{kind: " kind ", properties: [" properties "]},"
 #define ANCESTOR_INDEX(kind, properties) INDEX(kind ", ancestor: yes", properties)
 #define UP(name) "{name: " name "},"
+#define FLAT_VECTOR(name) "{name: " name ", vectorConfig: {dimension: 1}},"
 #define DOWN(name) "{name: " name ", direction: desc},"
 
 /* ---- keys, values and mutations ---- */

@@ -149,6 +149,30 @@ SHAPE(skewed_values_with_their_index, SKEWED, INDEX("A", UP("a") UP("b")), .requ
     { TOTAL("COUNT(*) FROM A WHERE a = 0 AND b = 1"), "2" },
 })
 
+/* A fortieth has each `shop`, and `block` has a value for each fifty. Scans would need a request
+ * for each match of the sparse filter, for each distinct value, or for each 300 rejected rows. */
+SHAPE(sparse_matches, PUT(A("$(i)"), NUMBER("shop", "$(i%40)") NUMBER("half", "$(i%2)")
+                                     NUMBER("all", "1") NUMBER("block", "$(i/50)") NUMBER("v", "$(i)")),
+      .indexes = INDEX("A", UP("shop") UP("v")) INDEX("A", UP("half") UP("v"))
+                 INDEX("A", UP("v") UP("shop")), .requests = {
+    { WHERE("shop = 0 AND half = 0 AND all = 1"), "$(a) .. $(z-39) ($(n/40))", PAGED },
+    { WHERE("shop = 0 AND half = 0 LIMIT 3"), "$(a) $(a+40) $(a+80)" },
+    { WHERE("shop = 0 AND half = 0 ORDER BY v DESC"), "$(z-39) .. $(a) ($(n/40))", PAGED },
+    { WHERE("shop IN ARRAY(0, 1, 2) AND half = 1"), "$(a+1) .. $(z-38) ($(n/40))", PAGED },
+    { TOTAL("COUNT(*) FROM A WHERE shop = 0 AND half = 0"), "$(n/40)", PAGED },
+    { SELECT("DISTINCT block FROM A"), "$(a) .. $(z-49) ($(n/50))", PAGED },
+    { SELECT("DISTINCT block FROM A ORDER BY block DESC"), "$(z) .. $(a+49) ($(n/50))", PAGED },
+    { WHERE("v > 0 AND shop > 39 ORDER BY v, shop LIMIT 2"), "", PAGED },
+})
+
+/* The first search scans the codes. Later ones read only the nearest entities. */
+SHAPE(vector_index, ORDERS, .indexes = INDEX("A", UP("odd") FLAT_VECTOR("vector")), .requests = {
+    { NEAREST("A", "odd", "1", "$(m)"), "$(m-1) $(m+1) $(m-3)", PAGED },
+    { NEAREST("A", "odd", "1", "$(a)"), "$(a+1) $(a+3) $(a+5)" },
+    { WRITE(PUT(A("7"), NUMBER("odd", "1") HAS("vector", VECTOR("$(z+1)")))), "" },
+    { NEAREST("A", "odd", "1", "$(z+1)"), "7 $(z) $(z-2)" },
+})
+
 /* All have the tag 1, and neighbours share another. */
 SHAPE(arrays, PUT(A("$(i)"), HAS("tags", ARRAY(INTEGER("1") INTEGER("$(i)") INTEGER("$(i+1)")))
                              NUMBER("v", "$(i)")),

@@ -11,10 +11,11 @@ import { databaseName } from './DataPage';
 const STUCK_MS = 5000;
 const COUNT_MAX = 1_000_000;
 
-export const propertiesText = ({ properties = [], ancestor }: Index) =>
+export const propertiesText = ({ properties = [], ancestor, vector }: Index) =>
   [
     ...(ancestor ? ['ancestor'] : []),
     ...properties.map(({ name, descending }) => (descending ? `${name} ↓` : name)),
+    ...(vector ? [`${vector.name} (vector of ${vector.dimension})`] : []),
   ].join(', ');
 
 /** Several queryservers may name one build. The one that has come furthest counts. */

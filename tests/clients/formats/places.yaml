@@ -1,0 +1,5 @@
+indexes:
+- kind: Place
+  properties:
+  - name: at
+    vectorConfig: {dimension: 3, flat: {}}
