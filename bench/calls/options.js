@@ -1,8 +1,10 @@
 // options.js: the command line of ./run.
 'use strict';
 const fs = require('fs');
+const path = require('path');
 const { parseArgs } = require('util');
 const { parseBuild } = require('./cluster');
+const { TITLES } = require('./features/titles');
 
 const USAGE = `usage: bench/calls/run [NAME=]DIR... [FLAGS]
 DIR is a build directory, or a directory of programs. Ratios compare with the first.
@@ -18,10 +20,16 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
     --operations all                or some. orders: lookup, query, sort, count, sum, join, export, update, index, ranked,
                                     and load, which discards kept data if you name it. table: read, scan, write
     --cache-bytes N                 each tabletserver's block cache; a row cache gets half. The default is each build's own
-    --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together
+    --postgres yes                  whether it takes part in orders. Its buffers equal all caches of the last build together.
+                                    A path with a slash names the directory of its programs, in place of Debian's
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
     --rounds 3, --seconds 3
   --suites vectors                find_nearest among --rows 20000 vectors of 768 dimensions, with the flags of orders. Operations: load, nearest
+  --suites features               the CPU time of joins, other queries, Bigtable's SQL and vectors, with Google's clients. It takes --postgres and these:
+    --operations all                or some: join-four, join-twenty, join-sorted, join-count, join-dense, in, inequalities, distinct,
+                                    keys, range, sql-count, sql-group, load-vectors, nearest, nearest-filtered, delete
+    --rows 200000                   entities, and Bigtable rows. There are a tenth as many vectors
+    --rounds 3, --seconds 1
   --suites restore                the load, backup, restore and check of --rows 10000000 orders, with reads after each. It takes these:
     --wait 60                       seconds of lookups right after the load
     --rounds 3, --seconds 3         of the reads at rest
@@ -99,6 +107,7 @@ const LARGE_OPERATIONS = new Map([
   ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'join', 'export', 'update', 'index', 'ranked']],
   ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
   ['vectors', ['load', 'nearest']],
+  ['features', Object.keys(TITLES)],
   ['restore', ['lookup', 'query', 'count', 'sum']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
@@ -125,22 +134,23 @@ function parseSteady(options) {
   options.tasks = options.tasks.map(Number).sort((a, b) => a - b);
   const unknown = [...options.pitr, ...options.short].find(name => !options.builds.some(build => build.name === name));
   if (unknown) throw new Error(`no build has the name ${unknown}`);
-  if (options.data || options.sizes.length > 1) throw new Error('--suites steady takes one number of --rows, and no --data');
 }
 
 function parse() {
   const { values, positionals } = parseArgs({
     options: Object.fromEntries(Object.keys(DEFAULTS).map(name => [name, { type: 'string' }])), allowPositionals: true });
   const large = LARGE_OPERATIONS.get(values.suites), isSteady = values.suites === 'steady', isRestore = values.suites === 'restore';
+  const isFeatures = values.suites === 'features';
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
   const options = {
-    ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...isSteady && STEADY_DEFAULTS,
+    ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...(isSteady || isFeatures) && STEADY_DEFAULTS,
     ...values.suites === 'vectors' && VECTORS_DEFAULTS, ...values.phases === 'writes' && WRITES_DEFAULTS,
-    ...values.phases === 'latency' && LATENCY_DEFAULTS, ...isRestore && RESTORE_DEFAULTS, ...values, isSteady, isRestore, builds: positionals.map(parseBuild) };
+    ...values.phases === 'latency' && LATENCY_DEFAULTS, ...isRestore && RESTORE_DEFAULTS, ...values, isSteady, isRestore, isFeatures, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
   const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady && !(isRestore && name === 'wait')
     : large ? !LARGE_FLAGS.includes(name) : ONLY_LARGE.includes(name) || options.suites && name in WITHOUT_SUITES);
   if (excluded) throw new Error(`--${excluded} ${options.suites ? `does not go with --suites ${options.suites}` : 'needs --suites'}`);
+  if (options.postgres.includes('/')) Object.assign(options, { postgres: 'yes', postgresPrograms: path.resolve(options.postgres) });
   options.reloads = options.operations.split(',').includes('load');
   if (options.suites === 'all') options.suites = SUITES.join();
   if (options.operations === 'all') options.operations = (large ?? OPERATIONS).join();
@@ -158,11 +168,12 @@ function parse() {
   }
   for (const name of ['machines', 'rounds', 'seconds', 'rows', 'table-rows', 'cache-bytes', 'queryservers']) options[name] = Number(options[name]);
   if (isSteady) parseSteady(options);
-  if (isRestore && (options.data || options.sizes.length > 1)) throw new Error('--suites restore takes one number of --rows, and no --data');
+  if ((isSteady || isRestore || isFeatures) && (options.data || options.sizes.length > 1))
+    throw new Error(`--suites ${options.suites} takes one number of --rows, and no --data`);
   options.forwarded = options.forwarded === 'yes';
   if (!options.builds.length) throw new Error('name at least one directory');
   options.generator ||= options.builds.map(build => `${build.programs}/bench_calls`).findLast(file => fs.existsSync(file));
-  if (!options.generator) throw new Error('no directory has bench_calls: build it, or give --generator');
+  if (!options.generator && !isFeatures) throw new Error('no directory has bench_calls: build it, or give --generator');
   return options;
 }
 

@@ -11,7 +11,8 @@ const { allPids, workingDirectory, signalAll, makeDirectory, removeDirectory } =
 const options = require('./options');
 
 const VERSIONS = '/usr/lib/postgresql';
-const PROGRAMS = (fs.existsSync(VERSIONS) ? fs.readdirSync(VERSIONS) : []).sort((a, b) => b - a).map(version => `${VERSIONS}/${version}/bin`)
+const DEBIAN_PROGRAMS = (fs.existsSync(VERSIONS) ? fs.readdirSync(VERSIONS) : []).sort((a, b) => b - a).map(version => `${VERSIONS}/${version}/bin`);
+const PROGRAMS = (options.postgresPrograms ? [options.postgresPrograms] : DEBIAN_PROGRAMS)
   .find(dir => ['postgres', 'psql'].every(program => fs.existsSync(`${dir}/${program}`)));
 const START_S_MAX = 600;
 
@@ -32,8 +33,13 @@ function owner() {
 class Postgres {
   name = 'PostgreSQL';
 
+  static isInstalled() {
+    if (options.postgresPrograms && !PROGRAMS) throw new Error(`${options.postgresPrograms} lacks the program postgres or psql`);
+    return Boolean(PROGRAMS);
+  }
+
   static suitsGenerator() {
-    return Boolean(PROGRAMS) && spawnSync(options.generator, ['--watch', '--seconds', '0.001', '--postgres']).status === 0;
+    return Postgres.isInstalled() && spawnSync(options.generator, ['--watch', '--seconds', '0.001', '--postgres']).status === 0;
   }
 
   program(name) {

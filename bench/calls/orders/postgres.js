@@ -18,7 +18,7 @@ class OrdersPostgres extends Postgres {
   // It gets as much memory for buffers as the caches of `cluster` have, whose first turn comes earlier.
   constructor(rows, cluster) {
     super();
-    if (!Postgres.suitsGenerator())
+    if (!new.target.suitsGenerator())
       throw new Error("PostgreSQL needs Debian's package postgresql, and a build with libpq-dev. Install them, or give --postgres no");
     Object.assign(this, { rows, cluster, data: new Data(`PostgreSQL-${rows}-orders`) });
     this.dir = this.data.work;
