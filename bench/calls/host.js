@@ -46,6 +46,10 @@ function cpuSeconds(pid) {
   return [11, 13].map(user => (fields[user] + fields[user + 1]) / TICKS_PER_S || 0);
 }
 
+// Maps the id of each thread of these processes to its CPU time. That is exact, while the times above come in ticks.
+const threadSeconds = processes => new Map(processes.flatMap(({ pid }) =>
+  [...procEntry(pid, 'task', fs.readdirSync)].map(thread => [thread, parseInt(procEntry(pid, `task/${thread}/schedstat`)) / 1e9])));
+
 // What all processes have written to the device of a directory. NaN: it has none, as in tmpfs.
 // A process's own count, in /proc, is many times too high for small synced writes.
 function deviceBytes(dir) {
@@ -80,4 +84,5 @@ function removeDirectory(dir) {
 }
 
 module.exports = {
-  retry, procEntry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, deviceBytes, execute, signalAll, makeDirectory, removeDirectory };
+  retry, procEntry, allPids, commandLine, workingDirectory, peakMiB, proportionalMiB, limitMiB, cpuSeconds, threadSeconds, deviceBytes,
+  execute, signalAll, makeDirectory, removeDirectory };

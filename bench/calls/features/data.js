@@ -15,7 +15,9 @@ const options = require('../options');
 const DIMENSIONS = 768, CENTERS = 100, TOPICS = 20, ROWS_PER_VECTOR = 10, NOTE_WORDS = 16;
 // Each indexed property has so many values, which are equally likely.
 const VALUES = { shop: 1000, brand: 20, color: 5, stock: 2, customer: options.rows / 10, price: 1e6, weight: 1e6 };
-const COMPOSITE = [['shop', 'price'], ['color', 'price'], ['price', 'weight']], CELLS = ['shop', 'brand', 'color', 'price', 'note'];
+const COMPOSITE = [['shop', 'price'], ['color', 'price'], ['price', 'weight']];
+// Bigtable returns a row's cells in this order.
+const CELLS = ['brand', 'color', 'note', 'price', 'shop'];
 
 /**
  * Returns a xorshift generator of integers below a bound.
@@ -63,7 +65,7 @@ const ITEMS = {
 /** @type {DataSet} */
 const WIDE = {
   name: 'wide', all: allItems, batch: 1000, columns: item => [rowKey(item.id), ...CELLS.map(name => item[name])],
-  schema: 'CREATE TABLE wide (key text PRIMARY KEY, shop bigint, brand bigint, color bigint, price bigint, note text);',
+  schema: 'CREATE TABLE wide (key text PRIMARY KEY, brand bigint, color bigint, note text, price bigint, shop bigint);',
 };
 
 /** @type {DataSet} */

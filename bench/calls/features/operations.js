@@ -5,7 +5,7 @@ const { Datastore, PropertyFilter } = require('../../../tests/clients/node_modul
 const options = require('../options');
 const { sum, column } = require('../report');
 const { PROJECT } = require('../strata');
-const { ITEMS, WIDE, TEXTS, VALUES, CELLS, generator, lazy, times, inDocument, rowKey, embedding } = require('./data');
+const { ITEMS, WIDE, TEXTS, VALUES, generator, lazy, times, inDocument, rowKey, embedding } = require('./data');
 const { valueOf } = require('./sides');
 
 /** @typedef {import('./sides').FeaturesStrata} Strata */
@@ -89,8 +89,20 @@ function join(names, { limit, order, counts } = {}) {
 
 // ---- Bigtable ----
 
-/** @type {(side: Strata, request: object) => Promise<string[]>} */
-const read = async (side, request) => (await side.wide.getRows(request))[0].map(({ id, data }) => [id, ...CELLS.map(name => data.f[name][0].value)].join('|'));
+/**
+ * The cells are so small that each is one chunk.
+ * @type {(side: Strata, rows: object) => Promise<string[]>}
+ */
+async function read(side, rows) {
+  const lines = [];
+  for await (const { chunks } of side.generated.bigtable.readRows({ tableName: side.wide.name, rows })) {
+    for (const { rowKey: key, qualifier, value } of chunks) {
+      if (key.length) lines.push(String(key));
+      lines[lines.length - 1] += `|${String(qualifier.value) === 'note' ? value : value.readBigInt64BE()}`;
+    }
+  }
+  return lines;
+}
 /** @type {(key: string) => number} */
 const indexOf = key => key.replace(/^\D+/, '') - 1;
 /** @type {(item: object) => string} */
@@ -126,7 +138,7 @@ const nearest = isFiltered => ({
   set: TEXTS,
   values: () => [embedding(random), ...isFiltered ? [pick(TEXTS.all()).topic] : []],
   strata: side => async (vector, topic) => {
-    const [{ batch }] = await side.generated.runQuery({ projectId: PROJECT, query: {
+    const [{ batch }] = await side.generated.datastore.runQuery({ projectId: PROJECT, query: {
       kind: [{ name: TEXTS.name }], ...isFiltered && { filter: { propertyFilter: { property: { name: 'topic' }, op: 'EQUAL', value: valueOf(topic) } } },
       findNearest: { vectorProperty: { name: 'embedding' }, queryVector: valueOf(vector), distanceMeasure: 'COSINE', limit: { value: NEIGHBOURS } } } });
     return batch.entityResults.map(({ entity }) => String(entity.key.path[0].id));
@@ -175,14 +187,14 @@ const OPERATIONS = {
   keys: {
     set: WIDE,
     values: () => [distinctBelow(KEYS, options.rows).map(index => rowKey(index + 1))],
-    strata: side => keys => read(side, { keys }),
+    strata: side => keys => read(side, { rowKeys: keys.map(key => Buffer.from(key)) }),
     sql: 'SELECT * FROM wide WHERE key = ANY($1) ORDER BY key',
     expected: keys => keys.toSorted().map(key => rowLine(WIDE.all()[indexOf(key)])),
   },
   range: {
     set: WIDE,
     values: () => [random(options.rows - RANGE_ROWS + 1)].flatMap(before => [rowKey(before + 1), rowKey(before + RANGE_ROWS)]),
-    strata: side => (start, end) => read(side, { start, end }),
+    strata: side => (start, end) => read(side, { rowRanges: [{ startKeyClosed: Buffer.from(start), endKeyClosed: Buffer.from(end) }] }),
     sql: 'SELECT * FROM wide WHERE key BETWEEN $1 AND $2 ORDER BY key',
     expected: (start, end) => WIDE.all().slice(indexOf(start), indexOf(end) + 1).map(rowLine),
   },

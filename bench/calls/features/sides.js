@@ -3,7 +3,7 @@
 process.env.METADATA_SERVER_DETECTION = 'none';
 const { spawn } = require('child_process');
 const readline = require('readline');
-const { Bigtable } = require('../../../tests/clients/node_modules/@google-cloud/bigtable');
+const { Bigtable, v2 } = require('../../../tests/clients/node_modules/@google-cloud/bigtable');
 const { Datastore, v1 } = require('../../../tests/clients/node_modules/@google-cloud/datastore');
 const { parallel, until } = require('../../../tests/clients/check');
 const { retry } = require('../host');
@@ -31,6 +31,9 @@ function valueOf(value) {
   return { arrayValue: { values: Array.from(value, doubleValue => ({ doubleValue })) }, meaning: MEANING_VECTOR, excludeFromIndexes: true };
 }
 
+/** @type {(value: number | string) => Buffer} */
+const bytesOf = value => typeof value === 'string' ? Buffer.from(value) : Buffer.from(value.toString(16).padStart(16, '0'), 'hex');
+
 class FeaturesStrata extends OrdersStrata {
   async create() {
     this.data.markLoaded(); // This gives the trash its default setting.
@@ -38,9 +41,9 @@ class FeaturesStrata extends OrdersStrata {
     this.describe(); // PostgreSQL needs the size of the caches.
     const [queries, tablets] = ['queryserver', 'tabletserver'].map(kind => this.cluster.endpoints(kind)[0]);
     this.datastore = new Datastore({ projectId: PROJECT, apiEndpoint: queries.address });
-    // This client has find_nearest, and encodes entities faster.
-    this.generated = new v1.DatastoreClient(this.datastore.options);
     this.instance = new Bigtable({ projectId: PROJECT, apiEndpoint: tablets.address, metricsEnabled: false }).instance('bench');
+    // Only the generated clients have find_nearest. They are also faster, so the servers are idle for less of a turn.
+    this.generated = { datastore: new v1.DatastoreClient(this.datastore.options), bigtable: new v2.BigtableClient(this.instance.bigtable.options.BigtableClient) };
     Object.assign(this, { wide: this.instance.table(WIDE.name), tabletserver: tablets.task, address: queries.address });
     this.version = this.cluster.strata('--version').trim().split(' ')[1];
   }
@@ -61,11 +64,16 @@ class FeaturesStrata extends OrdersStrata {
 
   /** @param {DataSet} set */
   load(set) {
-    const row = item => ({ key: rowKey(item.id), data: { f: Object.fromEntries(CELLS.map(name => [name, item[name]])) } });
+    const row = item => ({ rowKey: Buffer.from(rowKey(item.id)),
+      mutations: CELLS.map(name => ({ setCell: { familyName: 'f', columnQualifier: Buffer.from(name), value: bytesOf(item[name]) } })) });
     const upsert = ({ id, ...record }) =>
       ({ upsert: { key: keyOf(set, id), properties: Object.fromEntries(Object.entries(record).map(([name, value]) => [name, valueOf(value)])) } });
-    return parallel(batchesOf(set), IN_FLIGHT, batch => set === WIDE ? this.wide.insert(batch.map(row))
-      : this.generated.commit({ projectId: PROJECT, mode: 'NON_TRANSACTIONAL', mutations: batch.map(upsert) }, RETRIED));
+    return parallel(batchesOf(set), IN_FLIGHT, async batch => {
+      if (set !== WIDE) return this.generated.datastore.commit({ projectId: PROJECT, mode: 'NON_TRANSACTIONAL', mutations: batch.map(upsert) }, RETRIED);
+      const replies = await Array.fromAsync(this.generated.bigtable.mutateRows({ tableName: this.wide.name, entries: batch.map(row) }));
+      const refused = replies.flatMap(reply => reply.entries).find(({ status }) => status?.code);
+      if (refused) throw new Error(`a row was refused: ${refused.status.message}`);
+    });
   }
 
   /**
@@ -76,7 +84,8 @@ class FeaturesStrata extends OrdersStrata {
     this.cluster.strata('setting', 'set', 'balance', 'false');
     if (sets.includes(WIDE)) await retry(() => this.cluster.placeTablets(this.wide.name, () => this.tabletserver));
     if (sets.includes(ITEMS))
-      await parallel(batchesOf(ITEMS, WARMING_KEYS), IN_FLIGHT, batch => this.generated.lookup({ projectId: PROJECT, keys: batch.map(({ id }) => keyOf(ITEMS, id)) }));
+      await parallel(batchesOf(ITEMS, WARMING_KEYS), IN_FLIGHT, batch =>
+        this.generated.datastore.lookup({ projectId: PROJECT, keys: batch.map(({ id }) => keyOf(ITEMS, id)) }));
   }
 
   /** @param {Operation} operation */

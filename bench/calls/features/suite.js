@@ -4,6 +4,7 @@
 'use strict';
 const os = require('os');
 const { setTimeout: sleep } = require('timers/promises');
+const { threadSeconds } = require('../host');
 const options = require('../options');
 const { settle, measureCommand } = require('../orders/measure');
 const { sum, column, show, median, spread, save, printTable } = require('../report');
@@ -13,7 +14,7 @@ const { OPERATIONS } = require('./operations');
 const { FeaturesStrata, FeaturesPostgres } = require('./sides');
 
 /** @typedef {FeaturesStrata | FeaturesPostgres} Side */
-/** @typedef {{kinds: Record<string, number>, seconds: number, settled_s: number, done: number}} Turn */
+/** @typedef {{cpu_s: number, seconds: number, done?: number}} Turn */
 
 // A tablet may put off compactions for some seconds after a load, and merges its files once none is newer than a minute.
 // With few rows, that work is not worth the wait.
@@ -21,20 +22,35 @@ const [QUIET_S, MERGE_AFTER_S] = options.rows >= 100000 ? [7, 65] : [0, 0], LOAD
 
 /** @type {(text: string) => void} */
 const say = text => console.log(`at ${Math.round(process.uptime())} s: ${text}`);
-/** @type {(turn: Turn) => number} */
-const cpuOf = turn => sum(Object.values(turn.kinds));
 /** @type {(sides: Side[], set: import('./data').DataSet) => Side[]} */
 const holding = (sides, set) => sides.filter(side => side.build || set !== TEXTS || side.pgvector);
 
+/**
+ * Returns the servers' CPU time during some work. Ticks are too coarse for the two dozen processes of a cluster, so its threads' times count.
+ * Those leave out deferred work and the threads that have ended, such as PostgreSQL's parallel workers. In those cases the ticks count.
+ * @type {(side: Side, work: () => Promise<unknown>, defers?: {quietSeconds: number}) => Promise<Turn>}
+ */
+async function measure(side, work, defers) {
+  const processes = side.build && !defers ? side.processes() : [];
+  let before, after;
+  const { kinds, seconds, settled_s } = await measureCommand(side, async () => {
+    before = threadSeconds(processes);
+    await work();
+    after = threadSeconds(processes);
+  }, defers);
+  const exact = before.size && before.keys().every(thread => after.has(thread)) && sum([...after.values()]) - sum([...before.values()]);
+  return { cpu_s: exact || sum(Object.values(kinds)), seconds: settled_s || seconds };
+}
+
 /** @param {Side[]} sides */
 const watchIdle = sides => Promise.all(sides.map(async side => {
-  const turn = await measureCommand(side, () => sleep(options.seconds * 1000));
-  side.idleCores.push(cpuOf(turn) / turn.seconds);
+  const turn = await measure(side, () => sleep(options.seconds * 1000));
+  side.idleCores.push(turn.cpu_s / turn.seconds);
 }));
 
 /** @type {(side: Side, name: string, turns: Turn[]) => void} */
 function record(side, name, turns) {
-  const idle = median(side.idleCores), rounds = turns.map(turn => Math.max(0, cpuOf(turn) - idle * (turn.settled_s || turn.seconds)) * 1000 / turn.done);
+  const idle = median(side.idleCores), rounds = turns.map(turn => Math.max(0, turn.cpu_s - idle * turn.seconds) * 1000 / turn.done);
   side.results[name] = rounds;
   save(`${side.name}: ${name}`, { 'CPU, ms': median(rounds), rounds });
   say(`${side.name}: ${name}: ${spread(rounds)} ms in ${sum(column(turns, 'done'))} calls, less ${show(idle * 1000)} millicores of idle cost`);
@@ -51,7 +67,7 @@ async function load(sides) {
       await side.define(set);
       set.all();
       const isMeasured = set === TEXTS && options.operations.includes(LOAD);
-      const turn = await measureCommand(side, () => side.load(set), isMeasured && { quietSeconds: side.build ? QUIET_S : 0 });
+      const turn = await measure(side, () => side.load(set), isMeasured && { quietSeconds: side.build ? QUIET_S : 0 });
       side.writtenAt = process.uptime();
       say(`${side.name}: loaded the ${set.name} data in ${show(turn.seconds)} s`);
       if (!isMeasured) continue;
@@ -75,10 +91,10 @@ async function compare(name, sides) {
   const operation = OPERATIONS[name], calls = [], runs = [];
   for (const side of sides) runs.push({ side, call: await side.prepare(operation), made: 0, turns: [] });
 
-  async function takeTurn(run) {
+  async function takeTurn(run, seconds) {
     const { side } = run, first = run.made, answers = [];
-    const turn = await measureCommand(side, async () => {
-      const end = process.uptime() + options.seconds;
+    const turn = await measure(side, async () => {
+      const end = process.uptime() + seconds;
       do answers.push(await run.call(...(calls[run.made] ??= { values: operation.values(run.made) }).values));
       while (++run.made - first < operation.writes || !operation.writes && process.uptime() < end);
     }, operation.writes && { quietSeconds: 0 });
@@ -95,7 +111,7 @@ async function compare(name, sides) {
   for (let round = 0; round <= options.rounds; round++) {
     if (round) await watchIdle(sides);
     for (const run of (round % 2 ? runs : runs.toReversed()).filter(({ hasFailed }) => !hasFailed)) {
-      await takeTurn(run).catch(error => {
+      await takeTurn(run, round ? options.seconds : options.seconds / 2).catch(error => {
         say(`${run.side.name}: ${name} FAILED: ${error.message}`);
         run.hasFailed = true;
         process.exitCode = 1;
