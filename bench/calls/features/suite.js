@@ -14,7 +14,7 @@ const { OPERATIONS } = require('./operations');
 const { FeaturesStrata, FeaturesPostgres } = require('./sides');
 
 /** @typedef {FeaturesStrata | FeaturesPostgres} Side */
-/** @typedef {{cpu_s: number, seconds: number, done?: number}} Turn */
+/** @typedef {{cpu_s: number, seconds: number, done: number}} Turn */
 
 // A tablet may put off compactions for some seconds after a load, and merges its files once none is newer than a minute.
 // With few rows, that work is not worth the wait.
@@ -39,7 +39,7 @@ async function measure(side, work, defers) {
     after = threadSeconds(processes);
   }, defers);
   const exact = before.size && before.keys().every(thread => after.has(thread)) && sum([...after.values()]) - sum([...before.values()]);
-  return { cpu_s: exact || sum(Object.values(kinds)), seconds: settled_s || seconds };
+  return { cpu_s: exact || sum(Object.values(kinds)), seconds: settled_s || seconds, done: 1 };
 }
 
 /** @param {Side[]} sides */
@@ -101,8 +101,9 @@ async function compare(name, sides) {
     for (const [index, answer] of answers.entries()) {
       const call = calls[first + index], expected = call.expected ??= operation.expected(...call.values);
       const isRight = (line, at) => line === expected[at] || !side.build && operation.isTie?.(line, expected[at], ...call.values);
-      if (answer.length !== expected.length || !answer.every(isRight))
-        throw new Error(`the answer is wrong. It has ${answer.length} lines, and should have ${expected.length}. The first wrong one is ${answer.find((line, at) => !isRight(line, at))}`);
+      if (answer.length !== expected.length) throw new Error(`an answer is wrong: it has ${answer.length} lines instead of ${expected.length}`);
+      const wrong = answer.findIndex((line, at) => !isRight(line, at));
+      if (wrong >= 0) throw new Error(`an answer is wrong: it has "${answer[wrong]}" instead of "${expected[wrong]}"`);
     }
     if (operation.writes && !await operation.hasWritten(side, run.made)) throw new Error('the data is wrong afterwards');
     run.turns.push({ ...turn, done: answers.length });
