@@ -23,7 +23,7 @@
 static const char USAGE[] =
     "bench_calls ADDRESS:PORT|postgresql://...|--watch|--check-export FILE [--postgres]\n"
     "[--operation empty|lookup|upsert|query|read|write|scan|fill-entities|create-table|fill-rows|\n"
-    "  change|mixed|accounts-{transfer,stepwise,increment,upsert}|vectors-{load,nearest}|\n"
+    "  change|mixed|accounts-{transfer,stepwise,increment,upsert}|\n"
     "  orders-{load,warm,lookup,query,ranked,update,count,sum,join}|\n"
     "  steady-{update,lookup,mixed,query,top,count,sum}|tasks-{finish,poll}|sessions-insert]\n"
     "[--project bench] [--rows 2000] [--first-row 0] [--in-order] [--value-bytes 100]\n"
@@ -331,8 +331,7 @@ static bool workload_open(struct load *load, struct base_arena *arena,
     }
     return operations_open(arena, work, &load->workload) ||
            orders_open(arena, work, &load->workload) || tasks_open(arena, work, &load->workload) ||
-           sessions_open(arena, work, &load->workload) ||
-           vectors_open(arena, work, &load->workload);
+           sessions_open(arena, work, &load->workload);
 }
 
 static bool within(long value, long min, long max)

@@ -5,8 +5,7 @@ if(TARGET chassis AND TARGET tablet_client AND TARGET proto_datastore_v1)
     ${CMAKE_CURRENT_LIST_DIR}/orders/datastore.c ${CMAKE_CURRENT_LIST_DIR}/orders/sql.c
     ${CMAKE_CURRENT_LIST_DIR}/accounts/accounts.c ${CMAKE_CURRENT_LIST_DIR}/accounts/datastore.c
     ${CMAKE_CURRENT_LIST_DIR}/accounts/sql.c ${CMAKE_CURRENT_LIST_DIR}/steady/tasks.c
-    ${CMAKE_CURRENT_LIST_DIR}/steady/sessions.c ${CMAKE_CURRENT_LIST_DIR}/orders/vectors.c
-    ${CMAKE_CURRENT_LIST_DIR}/timeline.c)
+    ${CMAKE_CURRENT_LIST_DIR}/steady/sessions.c ${CMAKE_CURRENT_LIST_DIR}/timeline.c)
   target_link_libraries(bench_calls PRIVATE
     bench_common tablet_client proto_datastore_v1 proto_health PkgConfig::NGHTTP2 PkgConfig::OPENSSL m)
   pkg_check_modules(LIBPQ QUIET IMPORTED_TARGET libpq)

@@ -24,7 +24,6 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
                                     A path with a slash names the directory of its programs, in place of Debian's
     --data DIR                      keep the loaded data there, and use it again for a build of the same NAME
     --rounds 3, --seconds 3
-  --suites vectors                find_nearest among --rows 20000 vectors of 768 dimensions, with the flags of orders. Operations: load, nearest
   --suites features               the CPU time of joins, other queries, Bigtable's SQL and vectors, with Google's clients. It takes --postgres and these:
     --operations all                or some: join-four, join-twenty, join-sorted, join-count, join-dense, in, inequalities, distinct,
                                     keys, range, sql-count, sql-group, load-vectors, nearest, nearest-filtered, delete
@@ -106,12 +105,11 @@ const SUITE_DEFAULTS = { seconds: '0.6', rows: '4000', 'table-rows': '1000000', 
 const LARGE_OPERATIONS = new Map([
   ['orders', ['load', 'lookup', 'query', 'sort', 'count', 'sum', 'join', 'export', 'update', 'index', 'ranked']],
   ['steady', ['lookup', 'query', 'top', 'count', 'sum', 'export']],
-  ['vectors', ['load', 'nearest']],
   ['features', Object.keys(TITLES)],
   ['restore', ['lookup', 'query', 'count', 'sum']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
-const VECTORS_DEFAULTS = { rows: '20000' }, WRITES_DEFAULTS = { updates: '1' };
+const WRITES_DEFAULTS = { updates: '1' };
 const LATENCY_DEFAULTS = { updates: '2', wait: '60', seconds: '20' }, RESTORE_DEFAULTS = { rows: '10000000', wait: '60' };
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
@@ -144,7 +142,7 @@ function parse() {
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
   const options = {
     ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...(isSteady || isFeatures) && STEADY_DEFAULTS,
-    ...values.suites === 'vectors' && VECTORS_DEFAULTS, ...values.phases === 'writes' && WRITES_DEFAULTS,
+    ...values.phases === 'writes' && WRITES_DEFAULTS,
     ...values.phases === 'latency' && LATENCY_DEFAULTS, ...isRestore && RESTORE_DEFAULTS, ...values, isSteady, isRestore, isFeatures, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
   const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady && !(isRestore && name === 'wait')

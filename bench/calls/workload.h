@@ -5,7 +5,7 @@
 #include "connection.h"
 
 enum {
-    WORKLOAD_FILL_ROWS = 100,  /* in one call of fill-entities, fill-rows or vectors-load */
+    WORKLOAD_FILL_ROWS = 100,  /* in one call of fill-entities or fill-rows */
     WORKLOAD_COMMIT_ROWS = 20, /* in one call of steady-update or sessions-insert */
     WORKLOAD_ROWS_MAX = 100000000,
     WORKLOAD_VALUE_BYTES_MIN = 8,
@@ -62,8 +62,6 @@ bool tasks_open(struct base_arena *arena, const struct workload_options *options
                 struct workload *workload);
 bool sessions_open(struct base_arena *arena, const struct workload_options *options,
                    struct workload *workload);
-bool vectors_open(struct base_arena *arena, const struct workload_options *options,
-                  struct workload *workload);
 
 /* Fails unless the file has each order once, with the right content. It prints a line of JSON with
  * the digests that steady-sum and steady-top have on those orders. */

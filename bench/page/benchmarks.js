@@ -17,7 +17,7 @@ const BENCHMARKS = {
   shards: { command: `${CALLS} --suites shards`, small: `${BRIEF} --rows 300` },
   neighbours: { command: `${CALLS} --flood project,import,index --flood-operation upsert --rounds 3`, small: `${BRIEF} --flood-rows 500` },
   tls: { command: `${CALLS} --suites tls,idle --rounds 3 --seconds 1`, small: `${BRIEF} --rows 100` },
-  vectors: { command: `${CALLS} --suites vectors`, small: `${BRIEF} --rows 100` },
+  features: { command: `${CALLS} --suites features`, small: `${BRIEF} --rows 500` },
   tenants: { command: 'tenants/run BUILD --walks strata.export|one.index|statistics', small: '--entities 200' },
   bigtable: { command: `${CALLS} --suites bigtable --rounds 3 --seconds 1`, small: `${BRIEF} --table-rows 1000` },
   views: { command: 'views/run BUILD --min-max --rows 200000 --seconds 30', small: '--rows 1000 --seconds 2 --rate 50' },

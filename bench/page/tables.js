@@ -1,6 +1,7 @@
 // tables.js: the tables of the performance page. Each is made from the results of all benchmarks, by their names in benchmarks.js.
 'use strict';
 const { LAYOUTS, LOADS } = require('../growth/layouts');
+const { TITLES } = require('../calls/features/titles');
 const { sum } = require('../calls/report');
 const { FAULTS } = require('../failover/faults');
 const { number, time, table } = require('./markdown');
@@ -70,6 +71,23 @@ const caches = ({ orders, uncached }) => table(['Side', 'Data', 'Caches', "A loo
     ...['data, MiB', 'caches, MiB'].map(size => mib(results.median(`${side}: sizes`, size))),
     ...['lookup', 'query'].map(read => time(results.median(`${side}: ${read}`, CPU)))])));
 
+/**
+ * A file may have several runs. The last one that measured an operation counts.
+ * @type {Table}
+ */
+function features({ features }) {
+  const [run, peer] = SIDES.map(side => features.rounds.findLast(({ name }) => name === `${side}: run`));
+  const lines = Object.entries(TITLES).map(([name, title]) => {
+    const of = side => features.last(`${side}: ${name}`, 'CPU, ms');
+    const lacksPeer = /vectors|nearest/.test(name) && !features.has(`PostgreSQL: ${name}`); // It may have had no pgvector.
+    return lacksPeer ? [title, ms(of('Strata')), '', ''] : besidePeer(title, ms, of);
+  });
+  return `${peerTable('CPU time', lines)}
+
+These figures are from \`bench/calls/run Strata=build/release --suites features\` on ${run.date}, with version ${run.version} and ${peer.version}, on a host with ${run.host}.
+Each side holds ${number(run.rows)} entities, as many Bigtable rows, and ${number(run.vectors)} vectors of ${run.dimensions} dimensions.`;
+}
+
 /** @type {Table} */
 function contention({ contention }) {
   const titles = {
@@ -138,7 +156,7 @@ function threads({ threads }) {
 }
 
 /** @type {Table} */
-function limits({ shards, tls, vectors, tenants, moves, steady }) {
+function limits({ shards, tls, tenants, moves, steady }) {
   const sharded = (load, figure) => ['sharded', 'whole'].map(project => time(shards.median(`${project}: ${load} outstanding`, figure))).join(' instead of ');
   const secured = operation => number(tls.median(`Strata tls: ${operation}, 64 outstanding`, 'rate') / tls.median(`Strata plain: ${operation}, 64 outstanding`, 'rate'));
   const walk = name => ['many', 'one'].map(side => seconds(tenants.last(name, side))).join(' instead of ');
@@ -153,7 +171,6 @@ function limits({ shards, tls, vectors, tenants, moves, steady }) {
       `After ${Number(tasks).toLocaleString('en-US')} finished tasks, the first hundred polls of a queue read ${number(polled[0])} rows each from the tabletservers, and later ones ${number(polled.at(-1))}.`],
     ['A TTL policy falls behind clients that saturate the cluster with inserts.',
       `It deletes ${number(steady.last('Strata: sessions', 'deletions/s'))} a second beside ${number(steady.last('Strata: sessions', 'inserts/s'))} inserts.`],
-    ['`find_nearest` reads every vector that its filters select.', `It takes ${ms(vectors.median('Strata: nearest', 'ms'))} for 20,000 vectors of 768 dimensions.`],
     ['Each namespace has its own statistics. Other work on a whole database hardly depends on the number of namespaces.',
       `With 200,000 entities in 100,000 namespaces instead of one, the first statistics cost ${walk('first statistics')} of CPU time, and the next ${walk('next statistics')}. ` +
       `An export costs ${walk('strata export')}, and an index build ${walk('one index')}.`],
@@ -165,6 +182,6 @@ function limits({ shards, tls, vectors, tenants, moves, steady }) {
   ]);
 }
 
-const TABLES = { reads, latency, updates, writes, million, caches, contention, neighbours, bigtable, views, emulators, zones, faults, threads, limits };
+const TABLES = { reads, latency, updates, writes, million, caches, features, contention, neighbours, bigtable, views, emulators, zones, faults, threads, limits };
 
 module.exports = { TABLES, SIDES, READS, PHASES };

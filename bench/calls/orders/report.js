@@ -1,9 +1,9 @@
-// report.js: prints the results of the suites orders, vectors and table.
+// report.js: prints the results of the suites orders and table.
 'use strict';
 const { sum, show, median, spread, save, printTable } = require('../report');
 
 const KINDS = ['queryserver', 'txserver', 'tabletserver', 'compactor', 'blockserver', 'primary', 'standby'];
-const isWhole = operation => ['load', 'count', 'sum', 'export', 'index', 'nearest'].includes(operation);
+const isWhole = operation => ['load', 'count', 'sum', 'export', 'index'].includes(operation);
 const unitOf = operation => `CPU in us for each ${isWhole(operation) ? 'row' : 'call'}`;
 const COMPARED = ['ms', 'settled, ms', 'calls/s', "servers' CPU"];
 

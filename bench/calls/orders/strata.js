@@ -1,4 +1,4 @@
-// strata.js: a cluster of three machines as a side of the suites orders, vectors and table (suite.js).
+// strata.js: a cluster of three machines as a side of the suites orders and table (suite.js).
 'use strict';
 const fs = require('fs');
 const { Cluster } = require('../cluster');
@@ -97,7 +97,7 @@ class OrdersStrata extends LargeStrata {
   server = 'queryserver';
 
   constructor(build, rows) {
-    super(build, rows, options.suites[0] === 'vectors' ? 'vectors' : 'orders');
+    super(build, rows, 'orders');
   }
 
   async create() {

@@ -1,4 +1,4 @@
-// suite.js: the suites orders, vectors and table, whose data may be far larger than the caches.
+// suite.js: the suites orders and table, whose data may be far larger than the caches.
 //
 // Every turn starts the servers on the data as it was loaded, and warms their caches with the same
 // calls. Beside `name`, `rows`, `data` (data.js), processes() and close(), a side has these methods:
@@ -23,12 +23,12 @@ const { OrdersPostgres } = require('./postgres');
 const { printResult, printSummary } = require('./report');
 const { OrdersStrata, TableStrata } = require('./strata');
 
-const OUTSTANDING = { load: 8, count: 1, sum: 1, join: 1, nearest: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
+const OUTSTANDING = { load: 8, count: 1, sum: 1, join: 1, scan: 2 }, OUTSTANDING_OTHERS = 32, INDEX_CHECKS = 500;
 const WRITING = ['load', 'update', 'index', 'write'];
 // A tablet may put off compactions for some seconds after bulk writes, and merges its files once none is newer than a minute.
 // With few rows, that work is not worth the wait.
 const BULK = ['index', 'write'], BULK_QUIET_S = 7, RESTART_QUIET_S = 2, MERGE_AFTER_S = 60, WAITING_ROWS_MIN = 100000;
-const WARM_UP = { orders: 'warm', vectors: 'nearest', table: 'read' };
+const WARM_UP = { orders: 'warm', table: 'read' };
 const [suite] = options.suites, isDatastore = suite !== 'table', operations = options.operations.filter(operation => operation !== 'load');
 
 const flagsOf = (side, operation) => side.flags({
