@@ -60,10 +60,14 @@ struct read {
     ch_time begun, sent; /* sent: when the rows that were gathered last had to go */
 };
 
-static void note_done(struct read *read, struct base_bytes row)
+/* `returned`: the row has cells in the answer. */
+static void note_done(struct read *read, struct base_bytes row, bool returned)
 {
     base_buf_set(&read->done, row);
     read->any_done = true;
+    read->rows_returned += returned;
+    if (returned && read->left > 0)
+        read->left--;
 }
 
 /* A reply holds one message. If the row needs more, the failure stops the read. */
@@ -194,13 +198,8 @@ static CH_WAITS struct base_status read_row(struct read *read, struct tab_cursor
         return status;
     /* The count must not give away a row of which a view shows nothing. */
     read->rows_seen += !read->subset || read->cells_seen > cells_before;
-    if (tab_chunker_end_row(&read->chunker)) {
-        read->rows_returned++;
-        if (read->left > 0)
-            read->left--;
-    }
     ch_count(read->server->store.rows_read, 1);
-    note_done(read, row);
+    note_done(read, row, tab_chunker_end_row(&read->chunker));
     ch_time now = ch_now(read->server->env);
     bool due = now - MAX(read->begun, read->sent) >= GATHER_MS * CH_MS;
     if (due)
@@ -299,12 +298,9 @@ static void note_chunks(struct read *read, struct passing *passing,
         if (chunk->row_status_case !=
             GOOGLE__BIGTABLE__V2__READ_ROWS_RESPONSE__CELL_CHUNK__ROW_STATUS_COMMIT_ROW)
             continue;
-        note_done(read, base_buf_bytes(&passing->row));
+        note_done(read, base_buf_bytes(&passing->row), true);
         read->cells_returned += passing->cells;
         passing->cells = 0;
-        read->rows_returned++;
-        if (read->left > 0)
-            read->left--;
     }
 }
 
@@ -517,7 +513,6 @@ static CH_WAITS struct base_status run(struct read *read)
 {
     int attempt = 0;
     BASE_TRY(reserve(read));
-    read->at = read->reversed ? read->span_count - 1 : 0;
     /* Below zero `at` wraps around, which ends a reversed read too. */
     while (read->at < read->span_count && read->left != 0) {
         size_t at = read->at;
@@ -598,6 +593,39 @@ static struct base_status prepare(struct read *read)
                             &read->span_count);
 }
 
+/* Checks the request, and finds its table and its spans. Call `end_read` also after a failure. */
+static CH_WAITS struct base_status begin_read(struct read *read)
+{
+    const Google__Bigtable__V2__ReadRowsRequest *request = read->request;
+    struct base_arena *arena = ch_call_arena(read->call);
+    struct tab_read_names names = { .table = request->table_name,
+                                    .authorized_view = request->authorized_view_name,
+                                    .materialized_view = request->materialized_view_name };
+    struct tab_schema *schema;
+    BASE_TRY(prepare(read));
+    BASE_TRY(tab_read_schema(read->server, read->call, names, false, &schema));
+    read->schema = schema;
+    BASE_TRY(tab_subset_find(schema, request->authorized_view_name, &read->subset));
+    BASE_TRY(tab_filter_compile(request->filter, schema, arena, &read->filter));
+    tab_subset_clip(read->subset, arena, &read->spans, &read->span_count);
+    const struct tab_span *unfiltered = read->spans;
+    tab_filter_clip(read->filter, &read->spans, &read->span_count);
+    if (read->spans != unfiltered)
+        ch_sim_probe(read->server->env, "tablet rows narrowed by a regex");
+    read->at = read->reversed ? read->span_count - 1 : 0;
+    return BASE_STATUS_OK;
+}
+
+static void end_read(struct read *read)
+{
+    tab_chunker_destroy(&read->chunker);
+    if (read->filter)
+        tab_filter_destroy(read->filter);
+    base_buf_free(&read->done);
+    base_arena_free(&read->piece);
+    tab_schema_unref(read->schema);
+}
+
 /* `reply` is NULL for a stream. */
 static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_call *call,
                                          const Google__Bigtable__V2__ReadRowsRequest *request,
@@ -611,21 +639,8 @@ static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_ca
                          .deadline = tab_call_deadline(server, call),
                          .hop = reply || tab_call_is_hop(call) };
     BASE_TRY(tab_may_read(call));
-    BASE_TRY(prepare(&read));
-    struct tab_read_names names = { request->table_name, request->authorized_view_name,
-                                    request->materialized_view_name };
-    BASE_TRY(tab_read_schema(server, call, names, false, &read.schema));
-    struct base_status status =
-        tab_subset_find(read.schema, read.request->authorized_view_name, &read.subset);
-    if (!base_failed(status))
-        status = tab_filter_compile(read.request->filter, read.schema, ch_call_arena(call),
-                                    &read.filter);
+    struct base_status status = begin_read(&read);
     if (!base_failed(status)) {
-        tab_subset_clip(read.subset, ch_call_arena(call), &read.spans, &read.span_count);
-        const struct tab_span *unfiltered = read.spans;
-        tab_filter_clip(read.filter, &read.spans, &read.span_count);
-        if (read.spans != unfiltered)
-            ch_sim_probe(server->env, "tablet rows narrowed by a regex");
         tab_row_sender_init(&read.sender, &server->large_rows, call,
                             read.hop || ch_call_metadata(call, TAB_ROW_PARTS_KEY).len);
         status = run(&read);
@@ -633,12 +648,8 @@ static CH_WAITS struct base_status serve(struct tab_server *server, struct ch_ca
         if (!base_failed(status))
             status = send_stats(&read);
         tab_row_sender_destroy(&read.sender);
-        tab_chunker_destroy(&read.chunker);
-        tab_filter_destroy(read.filter);
     }
-    base_buf_free(&read.done);
-    base_arena_free(&read.piece);
-    tab_schema_unref(read.schema);
+    end_read(&read);
     return status;
 }
 
