@@ -25,7 +25,8 @@ void tab_chunk_reader_init(struct tab_chunk_reader *reader, bool reversed);
 void tab_chunk_reader_destroy(struct tab_chunk_reader *reader);
 /* A new stream begins: forgets the unfinished row. */
 void tab_chunk_reader_restart(struct tab_chunk_reader *reader);
-/* INTERNAL: the stream breaks the protocol. If fn returns false, stops and returns OK. */
+/* INTERNAL: the stream breaks the protocol. If fn returns false, stops and returns OK. That
+ * row's key and cells then stay valid until the reader is used again. */
 struct base_status tab_chunk_reader_take(struct tab_chunk_reader *reader,
                                          const Google__Bigtable__V2__ReadRowsResponse *message,
                                          tab_row_fn *fn, void *self) CH_WAITS BASE_MUST_CHECK;

@@ -47,6 +47,8 @@ static struct base_status begin_row(struct tab_chunk_reader *reader, const cell_
         if (reader->reversed ? order >= 0 : order <= 0)
             return broken("row keys out of order");
     }
+    if (reader->cell_count > 0) /* The caller has kept the row at which it stopped. */
+        tab_chunk_reader_restart(reader);
     reader->in_row = true;
     reader->key = base_bytes_dup(&reader->arena, key);
     return BASE_STATUS_OK;
@@ -126,7 +128,10 @@ static CH_WAITS struct base_status take_chunk(struct tab_chunk_reader *reader,
     base_buf_set(&reader->last_row, reader->key);
     reader->any_row = true;
     *wanted = fn(self, &row);
-    tab_chunk_reader_restart(reader);
+    if (*wanted)
+        tab_chunk_reader_restart(reader);
+    else
+        reader->in_row = false;
     return BASE_STATUS_OK;
 }
 

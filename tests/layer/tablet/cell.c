@@ -35,6 +35,10 @@ void cell_start(struct cell_node *node)
     /* A dead server's log is sorted in as many rounds as a large one. */
     struct base_status status = ch_fault_set(env, "tablet_sort_round", "fail@0.02");
     BASE_ASSERT(!base_failed(status));
+    /* A small table seldom gives a query's read a reason to pause. */
+    if (cell_draws_thresholds)
+        status = ch_fault_set(env, "tablet_direct_read_pause", "fail@0.05");
+    BASE_ASSERT(!base_failed(status));
 }
 
 static void node_init(struct cell *cell, struct cell_node *node, const struct ch_service_def *def,

@@ -12,7 +12,7 @@ if(TARGET tablet_core AND TARGET chassis)
   target_link_libraries(tablet_story PUBLIC tablet_cell tablet_blk_double)
   set(doubles tablet_story tablet_ask tablet_cell tablet_blk_double)
 
-  foreach(test admin batch cell edges files large log metadata pages pressure probe put read reappear retire space split stalls upkeep)
+  foreach(test admin batch cell edges files large log metadata pages pressure probe put query read reappear retire space split stalls upkeep)
     strata_test(test_tablet_${test} SOURCES ${here}/test_tablet_${test}.c DEPS ${doubles} LABEL layer PRIVATE_OF tablet)
   endforeach()
   strata_test(test_tablet_checker SOURCES ${here}/test_tablet_checker.c DEPS tablet_checker ${doubles} LABEL layer)

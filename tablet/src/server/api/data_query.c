@@ -1,7 +1,6 @@
 /* data_query.c: PrepareQuery and ExecuteQuery drive the state machine of sql/sql.h. Its rows come
- * from a ReadRows call to this server itself, which finds the tablets and follows their moves. */
+ * from a direct read (direct.h), which finds the tablets and follows their moves. */
 #include "chassis/sim.h"
-#include "tablet/client_chunks.h"
 #include "catalog/catalog.h"
 #include "chassis/leave.h"
 #include "chassis/query_stats.h"
@@ -10,11 +9,12 @@
 #include "google/bigtable/v2/bigtable.strata.h"
 #include "google/rpc/error_details.pb-c.h"
 #include "metadata/materialized.h"
+#include "server/read/direct.h"
 
 enum {
     BATCH_BYTES = 256 << 10,
     ROW_BYTES_MAX = 64 << 20,
-    /* A query takes two of the server's calls. So queries must leave room for their own reads. */
+    /* Queries must leave room for the reads that other servers' queries send here. */
     QUERIES_MAX = 256,
     SMALL_QUERY_BYTES = 128 << 10, /* never refused for memory, whatever the large ones hold */
     RETRY_MS = 500,
@@ -25,15 +25,15 @@ struct execution {
     struct tab_server *server;
     struct ch_call *call;
     struct sql_query *query;
-    struct base_status status;
-    struct tab_chunk_reader reader;
-    struct base_arena message;
+    enum sql_state state;      /* It is what the last step returned, and has yet to be acted on. */
+    struct base_status status; /* This is a failure of the query while it had a row. */
+    struct tab_read *read;     /* It is null unless the table is being read. */
+    struct tab_row_feed feed;
     size_t bytes; /* counted in server->query_bytes */
     int64_t rows;
     ch_time began;
     struct base_bytes instance;
     bool executes; /* otherwise it only prepares */
-    bool hungry;
 };
 
 static struct base_status busy(const char *why)
@@ -42,11 +42,12 @@ static struct base_status busy(const char *why)
         base_status_make(BASE_RESOURCE_EXHAUSTED, "%s. Try again later", why), RETRY_MS);
 }
 
-static struct base_status count_memory(struct execution *run)
+static struct base_status count_memory(void *self)
 {
+    struct execution *run = self;
     struct tab_server *server = run->server;
-    size_t row = run->reader.arena.bytes + run->reader.value.cap, before = run->bytes;
-    run->bytes = sql_memory(run->query) + run->message.bytes + row;
+    size_t row = tab_row_feed_memory(&run->feed), before = run->bytes;
+    run->bytes = sql_memory(run->query) + run->feed.message_bytes + row;
     server->query_bytes += run->bytes - before;
     if (row > ROW_BYTES_MAX)
         return base_status_make(
@@ -208,67 +209,95 @@ static CH_WAITS struct base_status on_prepare(void *self, struct ch_call *call, 
 
 /* ---- ExecuteQuery ---- */
 
-/* Runs the query until it wants a row, or is over. */
-static CH_WAITS struct base_status drive(struct execution *run)
+static CH_WAITS struct base_status send_results(struct execution *run)
 {
     Google__Bigtable__V2__ExecuteQueryResponse response =
         GOOGLE__BIGTABLE__V2__EXECUTE_QUERY_RESPONSE__INIT;
     response.response_case = GOOGLE__BIGTABLE__V2__EXECUTE_QUERY_RESPONSE__RESPONSE_RESULTS;
-    run->hungry = false;
-    for (enum sql_state state; !run->hungry && (state = sql_step(run->query)) != SQL_OVER;) {
+    response.results = sql_results(run->query);
+    /* Local rows are right only if this server has had its lock since it read them. */
+    if (run->read)
+        BASE_TRY(tab_store_check(&run->server->store));
+    if (response.results->resume_token.len > 0)
+        ch_call_set_resumable(run->call);
+    return ch_call_send(run->call, &response);
+}
+
+/* Runs the query until it wants a row, or is over. One row may keep it busy for minutes, and its
+ * client may be slow. So it stops earlier if the read that has brought the row should pause. */
+static CH_WAITS struct base_status drive(struct execution *run)
+{
+    while (run->state == SQL_BUSY || run->state == SQL_RESULTS) {
+        if (run->read && tab_direct_read_should_pause(run->read)) {
+            ch_sim_probe(run->server->env, "sql read paused");
+            break;
+        }
         BASE_TRY(breathe(run));
-        response.results = sql_results(run->query);
-        if (state == SQL_RESULTS && response.results->resume_token.len > 0)
-            ch_call_set_resumable(run->call);
-        if (state == SQL_RESULTS)
-            BASE_TRY(ch_call_send(run->call, &response));
-        run->hungry = state == SQL_HUNGRY;
+        if (run->state == SQL_RESULTS)
+            BASE_TRY(send_results(run));
+        run->state = sql_step(run->query);
     }
-    return BASE_STATUS_OK;
+    return run->state == SQL_OVER ? BASE_STATUS_OK : count_memory(run);
+}
+
+/* `row` is null after the last one. The read yields between its rows, so the first step need
+ * not. */
+static CH_WAITS struct base_status take_row(struct execution *run, const struct tab_row *row)
+{
+    BASE_ASSERT(run->state == SQL_HUNGRY);
+    if (ch_cancelled())
+        return ch_outcome_status(CH_CANCELLED, "the query");
+    run->rows += row != nullptr;
+    sql_feed(run->query, row);
+    run->state = sql_step(run->query);
+    return drive(run);
 }
 
 static CH_WAITS bool on_row(void *self, const struct tab_row *row)
 {
     struct execution *run = self;
-    run->rows += row != NULL;
-    sql_feed(run->query, row);
-    run->status = drive(run);
-    return run->hungry;
+    run->status = take_row(run, row);
+    return !base_failed(run->status) && run->state == SQL_HUNGRY;
 }
 
-static CH_WAITS struct base_status feed(struct execution *run, struct ch_client_stream *stream)
+/* Runs the read and the query until the query is over. */
+static CH_WAITS struct base_status feed(struct execution *run)
 {
-    Google__Bigtable__V2__ReadRowsRequest request = *sql_reads(run->query);
-    if (tab_table_role(ch_bytes_of(request.table_name)) == TAB_MVIEW_ROWS) {
-        request.materialized_view_name = request.table_name;
-        request.table_name.len = 0;
+    while (run->state == SQL_HUNGRY) {
+        bool ended;
+        struct base_status of_read = tab_direct_read_run(run->read, &ended);
+        if (base_failed(run->status)) {
+            base_status_free(&of_read);
+            return run->status;
+        }
+        BASE_TRY(of_read);
+        BASE_TRY(ended ? take_row(run, nullptr) : drive(run));
     }
-    BASE_TRY(ch_stream_send(stream, &request));
-    BASE_TRY(ch_stream_close_send(stream));
-    while (run->hungry) {
-        Google__Bigtable__V2__ReadRowsResponse *message;
-        BASE_TRY(count_memory(run));
-        base_arena_reset(&run->message);
-        BASE_TRY(ch_stream_recv(stream, &run->message, (void **)&message));
-        if (message)
-            BASE_TRY(tab_chunk_reader_take(&run->reader, message, on_row, run));
-        else
-            on_row(run, NULL);
-    }
-    return run->status;
+    BASE_ASSERT(run->state == SQL_OVER); /* A read that does not run never needs to pause. */
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status read_table(struct execution *run)
 {
-    struct ch_client_stream *stream;
-    struct ch_call_options options = { .deadline = ch_call_deadline(run->call) };
-    BASE_TRY(tab_read_open(run->server, &options, &stream));
-    tab_chunk_reader_init(&run->reader, sql_reads(run->query)->reversed);
-    struct base_status status = feed(run, stream);
-    ch_stream_free(stream);
-    tab_chunk_reader_destroy(&run->reader);
-    base_arena_free(&run->message);
+    Google__Bigtable__V2__ReadRowsRequest request = *sql_reads(run->query);
+    struct tab_row_consumer consumer = { .take = on_row,
+                                         .count_memory = count_memory,
+                                         .self = run };
+    if (tab_table_role(ch_bytes_of(request.table_name)) == TAB_MVIEW_ROWS) {
+        request.materialized_view_name = request.table_name;
+        request.table_name.len = 0;
+    }
+    tab_row_feed_init(&run->feed, consumer, request.reversed);
+    struct base_status status =
+        tab_direct_read_open(run->server, run->call, &request, &run->feed, &run->read);
+    if (!base_failed(status))
+        status = feed(run);
+    tab_direct_read_close(run->read);
+    run->read = nullptr;
+    tab_row_feed_destroy(&run->feed);
     tab_bill_read(run->call, run->rows);
+    /* The reason of an outage names parts of the cluster, so it is for the log. */
+    status.inner |= status.code == BASE_UNAVAILABLE;
     return status;
 }
 
@@ -311,8 +340,9 @@ static CH_WAITS struct base_status execute(struct execution *run,
         response.metadata = sql_metadata(run->query, ch_call_arena(run->call));
         BASE_TRY(ch_call_send(run->call, &response));
     }
+    run->state = sql_step(run->query);
     BASE_TRY(drive(run));
-    return run->hungry ? explain_read(run, table, read_table(run)) : BASE_STATUS_OK;
+    return run->state == SQL_OVER ? BASE_STATUS_OK : explain_read(run, table, read_table(run));
 }
 
 static CH_WAITS struct base_status on_execute(void *self, struct ch_call *call)

@@ -10,7 +10,8 @@
  * 4. Rows are read from one view at one snapshot, until the tablet has a newer view.
  * 5. What a read holds counts against its reservation (chassis/reservation.h). Small rows are sent
  *    before they outgrow it. For a larger row, the read takes the row back, frees all that it
- *    holds, and waits for its grant. */
+ *    holds, and waits for its grant.
+ * 6. A direct read (direct.h) commits a row by handing it to its consumer, and sends nothing. */
 #include "read.h"
 
 #include <sys/param.h>
@@ -51,6 +52,13 @@ static struct base_status put_reply(struct tab_read *read,
     return BASE_STATUS_OK;
 }
 
+static void release_rows(struct tab_read *read)
+{
+    ch_reservation_give(read->reserved);
+    read->reserved = 0;
+}
+
+/* A direct read has no chunks, so then this sends nothing. */
 static CH_WAITS struct base_status send(struct tab_read *read, bool all)
 {
     const Google__Bigtable__V2__ReadRowsResponse *message;
@@ -61,10 +69,24 @@ static CH_WAITS struct base_status send(struct tab_read *read, bool all)
             status = read->reply ? put_reply(read, message)
                                  : tab_row_sender_send(&read->sender, message);
     }
-    ch_reservation_give(read->reserved);
-    read->reserved = 0;
+    release_rows(read);
     read->broken = read->broken || base_failed(status);
     return status;
+}
+
+/* Gives the feed's row to the consumer. False: the consumer has paused the read. */
+static CH_WAITS bool hand_over(struct tab_read *read)
+{
+    struct tab_row_feed *feed = read->feed;
+    note_done(read, feed->row.key, true);
+    read->paused = !feed->consumer.take(feed->consumer.self, &feed->row);
+    return !read->paused;
+}
+
+/* This failure ends the piece, so that the read frees its cursor or its stream. */
+static struct base_status pause_status()
+{
+    return base_status_make(BASE_ABORTED, "the read is paused");
 }
 
 static struct base_status stop_for_grant(struct tab_read *read)
@@ -106,7 +128,7 @@ static CH_WAITS struct base_status take_row_back(struct tab_read *read)
 {
     tab_chunker_drop_row(&read->chunker);
     BASE_TRY(send(read, true));
-    return tab_row_sender_reset(&read->sender);
+    return read->feed ? tab_row_feed_drop(read->feed) : tab_row_sender_reset(&read->sender);
 }
 
 /* Moves on when the current span is read as far as it lies in the tablet [start, end). */
@@ -139,41 +161,68 @@ static void on_cell(void *self, const struct tab_out_cell *cell)
 {
     struct tab_read *read = self;
     read->cells_returned++;
-    tab_chunker_cell(&read->chunker, cell);
+    if (read->feed)
+        tab_row_feed_cell(read->feed, cell);
+    else
+        tab_chunker_cell(&read->chunker, cell);
 }
 
-static CH_WAITS struct base_status read_row(struct tab_read *read, struct tab_cursor *cursor,
-                                            struct base_bytes row)
+/* The rows that the read holds have grown to `bytes`. `more`: further cells may follow, so a large
+ * row cannot wait for its end to be sent or counted. */
+static CH_WAITS struct base_status note_growth(struct tab_read *read, size_t bytes, bool more)
 {
-    struct base_status status = BASE_STATUS_OK;
-    int64_t cells_before = read->cells_seen;
-    /* Each row is sent once and in order, through all seeks, views and tablets (invariant 1). */
-    int order = base_bytes_cmp(row, base_buf_bytes(&read->done));
-    BASE_ASSERT(!read->any_done || (read->reversed ? order < 0 : order > 0));
-    cursor->tablet->load.rows++;
-    tab_heat_count(read->server->env, read->schema, row, false);
-    tab_chunker_begin_row(&read->chunker, row);
-    bool more = tab_filter_begin(read->filter, row, ch_random(read->server->env), on_cell, read);
-    while (more && !base_failed(status)) {
-        status = tab_filter_step(read->filter, &cursor->reader, &read->cells_seen, &more);
-        if (!base_failed(status))
-            status = reserve_rows(read, read->chunker.bytes);
-        if (more && !base_failed(status) && read->chunker.bytes >= read->chunker.limit)
-            status = send(read, false);
-    }
-    if (!base_failed(status))
-        status = tab_row_reader_status(&cursor->reader);
-    if (base_failed(status))
-        return status;
-    /* The count must not give away a row of which a view shows nothing. */
-    read->rows_seen += !read->subset || read->cells_seen > cells_before;
-    ch_count(read->server->store.rows_read, 1);
+    struct tab_row_feed *feed = read->feed;
+    BASE_TRY(reserve_rows(read, bytes));
+    if (!more || bytes < read->chunker.limit)
+        return BASE_STATUS_OK;
+    return feed ? feed->consumer.count_memory(feed->consumer.self) : send(read, false);
+}
+
+static CH_WAITS struct base_status end_sent_row(struct tab_read *read, struct base_bytes row)
+{
     note_done(read, row, tab_chunker_end_row(&read->chunker));
     ch_time now = ch_now(read->server->env);
     bool due = now - MAX(read->begun, read->sent) >= GATHER_MS * CH_MS;
     if (due)
         read->sent = now;
     return send(read, due || read->chunker.bytes >= read->gather_bytes);
+}
+
+static CH_WAITS struct base_status end_fed_row(struct tab_read *read, struct base_bytes row)
+{
+    if (read->reserved) /* From here on the consumer counts the row as its own memory. */
+        release_rows(read);
+    if (read->feed->row.cell_count > 0)
+        return hand_over(read) ? BASE_STATUS_OK : pause_status();
+    note_done(read, row, false);
+    return BASE_STATUS_OK;
+}
+
+static CH_WAITS struct base_status read_row(struct tab_read *read, struct tab_cursor *cursor,
+                                            struct base_bytes row)
+{
+    int64_t cells_before = read->cells_seen;
+    /* Each row is sent once and in order, through all seeks, views and tablets (invariant 1). */
+    int order = base_bytes_cmp(row, base_buf_bytes(&read->done));
+    BASE_ASSERT(!read->any_done || (read->reversed ? order < 0 : order > 0));
+    cursor->tablet->load.rows++;
+    tab_heat_count(read->server->env, read->schema, row, false);
+    if (read->feed)
+        tab_row_feed_begin(read->feed, row);
+    else
+        tab_chunker_begin_row(&read->chunker, row);
+    bool more = tab_filter_begin(read->filter, row, ch_random(read->server->env), on_cell, read);
+    while (more) {
+        BASE_TRY(tab_filter_step(read->filter, &cursor->reader, &read->cells_seen, &more));
+        size_t bytes = read->feed ? read->feed->bytes : read->chunker.bytes;
+        if (bytes >= MIN(read->gather_bytes, read->chunker.limit))
+            BASE_TRY(note_growth(read, bytes, more));
+    }
+    BASE_TRY(tab_row_reader_status(&cursor->reader));
+    /* The count must not give away a row of which a view shows nothing. */
+    read->rows_seen += !read->subset || read->cells_seen > cells_before;
+    ch_count(read->server->store.rows_read, 1);
+    return read->feed ? end_fed_row(read, row) : end_sent_row(read, row);
 }
 
 /* Reads one span within one tablet. *again: the tablet is no longer here or has a newer view, the
@@ -194,6 +243,7 @@ static CH_WAITS struct base_status read_span_here(struct tab_read *read, struct 
     tab_cursor_open(&cursor, tablet, span->point ? &span->start : NULL, hint);
     tab_loan_begin(&loan, tablet, read->call);
     cursor.claim.impatient = true;
+    read->cursor = &cursor;
     read->sender.claim = &cursor.claim;
     tab_filter_limit(read->filter, &cursor.claim);
     if (read->needs_turn)
@@ -225,6 +275,7 @@ static CH_WAITS struct base_status read_span_here(struct tab_read *read, struct 
             break;
     }
     tablet->reads++;
+    read->cursor = nullptr;
     read->sender.claim = NULL;
     tab_filter_limit(read->filter, NULL);
     read->needs_grant = read->needs_grant || cursor.claim.lacks_grant;
@@ -250,6 +301,7 @@ static CH_WAITS struct base_status read_span_here(struct tab_read *read, struct 
 struct passing { /* the row being passed through */
     struct base_buf row;
     int64_t cells;
+    const struct base_arena *memory; /* The message lies in this arena. */
 };
 
 static void note_chunks(struct tab_read *read, struct passing *passing,
@@ -281,6 +333,25 @@ static void note_stats(struct tab_read *read, const Google__Bigtable__V2__FullRe
     read->cells_seen += view->read_iteration_stats->cells_seen_count;
 }
 
+static CH_WAITS bool on_passed_row(void *self, const struct tab_row *row)
+{
+    struct tab_read *read = self;
+    read->feed->row = *row;
+    ch_yield_if_long();
+    return hand_over(read);
+}
+
+/* A pause drops the message's further rows. They are not done, so they are asked for again. */
+static CH_WAITS struct base_status feed_message(
+    struct tab_read *read, const struct passing *passing,
+    const Google__Bigtable__V2__ReadRowsResponse *message)
+{
+    ch_sim_probe(read->server->env, "sql rows read from another server");
+    BASE_TRY(
+        tab_row_feed_message(read->feed, message, passing->memory->bytes, on_passed_row, read));
+    return read->paused ? pause_status() : BASE_STATUS_OK;
+}
+
 /* Passes another server's message on, unless it outgrows the reservation. */
 static CH_WAITS struct base_status pass_message(
     struct tab_read *read, struct passing *passing,
@@ -291,9 +362,10 @@ static CH_WAITS struct base_status pass_message(
         bytes += message->chunks[i]->row_key.len + message->chunks[i]->value.len;
     if (!ch_reservation_take(bytes))
         return stop_for_grant(read);
-    struct base_status status = tab_row_sender_send(&read->sender, message);
+    struct base_status status = read->feed ? feed_message(read, passing, message)
+                                           : tab_row_sender_send(&read->sender, message);
     ch_reservation_give(bytes);
-    if (!base_failed(status))
+    if (!base_failed(status) && !read->feed)
         note_chunks(read, passing, message);
     return status;
 }
@@ -309,7 +381,7 @@ static CH_WAITS struct base_status pass_stream(struct tab_read *read,
         &google__bigtable__v2__bigtable__service.methods[GOOGLE__BIGTABLE__V2__BIGTABLE__READ_ROWS],
         &options, &stream));
     struct base_arena arena = { 0 };
-    struct passing passing = { 0 };
+    struct passing passing = { .memory = &arena };
     struct base_status status = ch_stream_send(stream, request);
     if (!base_failed(status))
         status = ch_stream_close_send(stream);
@@ -326,7 +398,8 @@ static CH_WAITS struct base_status pass_stream(struct tab_read *read,
             note_stats(read, message->request_stats->full_read_stats_view);
         else
             status = pass_message(read, &passing, message);
-        if (!base_failed(status) && arena.bytes > TAB_SMALL_BLOCK && !read->sender.in_row &&
+        bool in_row = read->feed ? read->feed->chunks.in_row : read->sender.in_row;
+        if (!base_failed(status) && arena.bytes > TAB_SMALL_BLOCK && !in_row &&
             ch_reservation_is_over())
             status = stop_for_grant(read);
     }
@@ -367,7 +440,7 @@ static CH_WAITS struct base_status pass_row(struct tab_read *read,
     ch_count(read->server->store.passed_unary, 1);
     if (!reply->row)
         return BASE_STATUS_OK;
-    struct passing passing = { 0 };
+    struct passing passing = { .memory = &read->piece };
     struct base_status status = pass_message(read, &passing, reply->row);
     base_buf_free(&passing.row);
     return status;
@@ -419,6 +492,8 @@ static CH_WAITS struct base_status read_here(struct tab_read *read, struct tab_t
 {
     struct base_bytes start = base_buf_bytes(&tablet->start), end = base_buf_bytes(&tablet->end);
     bool again = false;
+    if (read->feed)
+        ch_sim_probe(read->server->env, "sql rows read directly");
     if (tab_span_clip(&rest, start, end))
         BASE_TRY(read_span_here(read, tablet, &rest, &again));
     if (!again)
@@ -446,6 +521,8 @@ static CH_WAITS struct base_status read_piece(struct tab_read *read)
     if (!tablet)
         return read_elsewhere(read, &location);
     status = read_here(read, tablet, rest);
+    if (read->feed && tablet->state != TAB_SERVING)
+        ch_sim_probe(read->server->env, "sql tablet left during a direct read");
     tab_tablet_unref(tablet);
     return status;
 }
@@ -484,7 +561,7 @@ struct base_status tab_read_run(struct tab_read *read)
     int attempt = 0;
     BASE_TRY(reserve(read));
     /* Below zero `at` wraps around, which ends a reversed read too. */
-    while (read->at < read->span_count && read->left != 0) {
+    while (read->at < read->span_count && read->left != 0 && !read->paused) {
         size_t at = read->at;
         int64_t returned = read->rows_returned;
         if (read->span_count > 1) /* rows that are missing may cost no wait */
@@ -495,7 +572,7 @@ struct base_status tab_read_run(struct tab_read *read)
         if (read->needs_grant || (!read->needs_turn && ch_reservation_is_over()))
             BASE_TRY(reserve_again(read));
         struct base_status status = read_piece(read);
-        if (read->needs_grant && !read->broken)
+        if ((read->paused && status.code == BASE_ABORTED) || (read->needs_grant && !read->broken))
             base_status_free(&status);
         if (!base_failed(status) || at != read->at || returned != read->rows_returned) {
             attempt = 0;
@@ -524,7 +601,7 @@ static struct base_status prepare(struct tab_read *read)
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'rows_limit' : must be non-negative");
     size_t spans = request->rows ? request->rows->n_row_keys + request->rows->n_row_ranges : 0;
-    if (spans > CLIENT_SPANS_MAX && ch_call_is_front(read->call))
+    if (spans > CLIENT_SPANS_MAX && !read->feed && ch_call_is_front(read->call))
         return base_status_make(BASE_INVALID_ARGUMENT,
                                 "Error in field 'rows' : %zu keys and ranges; the limit is %d",
                                 spans, CLIENT_SPANS_MAX);

@@ -1,9 +1,12 @@
 /* read.h: reads the rows of a ReadRows request, piece by piece of its row set. Each piece comes
  * from the tablet that holds it: here, or on another tabletserver, whose stream is passed through.
- * A single row is asked for with the unary call ReadRow, which costs less than a stream. */
+ * A single row is asked for with the unary call ReadRow, which costs less than a stream.
+ *
+ * The rows go to the read's caller (api/data_read.c), or to a feed in this process (direct.h). */
 #ifndef TAB_READ_H
 #define TAB_READ_H
 
+#include "rowfeed.h"
 #include "server/api/data.h"
 
 struct tab_read {
@@ -11,6 +14,8 @@ struct tab_read {
     struct ch_call *call;
     const Google__Bigtable__V2__ReadRowsRequest *request;
     Strata__Tablet__V1__ReadRowReply *reply; /* NULL: the call is a stream */
+    struct tab_row_feed *feed;               /* It is null unless the read is direct. */
+    const struct tab_cursor *cursor;         /* It is null unless a local span is being read. */
     struct tab_schema *schema;
     const tab_subset *subset; /* the filter sees nothing else */
     struct tab_filter *filter;
@@ -20,6 +25,8 @@ struct tab_read {
     bool any_done;
     int64_t left; /* rows still wanted; -1: all */
     bool reversed, hop;
+    bool is_running;     /* A direct read is between the start and the end of a run. */
+    bool paused;         /* The feed's consumer takes no further row for now. */
     bool needs_turn;     /* the last cursor was refused memory */
     bool needs_grant;    /* the last piece ended, because the read outgrew its reservation */
     size_t gather_bytes; /* rows are sent once they have so many bytes */
@@ -36,7 +43,7 @@ struct tab_read {
 /* Checks the request, and finds its table and its spans. End the read also after a failure. */
 struct base_status tab_read_begin(struct tab_read *read) CH_WAITS BASE_MUST_CHECK;
 /* Reads the rows, and follows the tablets that move meanwhile. The caller has set the deadline, and
- * has initialized the sender. It begins a reservation of the read's call. */
+ * has initialized the sender or the feed. It begins a reservation of the read's call. */
 struct base_status tab_read_run(struct tab_read *read) CH_WAITS BASE_MUST_CHECK;
 void tab_read_end(struct tab_read *read);
 

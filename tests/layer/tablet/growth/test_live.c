@@ -133,8 +133,10 @@ SHAPE(many_rows, PLAIN("f") PLAIN("g"), .round = ROW("$(i)", SET("f", "c", "$(i)
     { SQL("SELECT _key FROM t LIMIT 2 OFFSET 1"), "$(a+1) $(a+2)" },
     { SQL("SELECT _key FROM t WHERE _key IN (\"$(a)\", \"$(z)\")"), "$(a) $(z)" },
     { SQL("SELECT _key FROM t WHERE f[\"c\"] > \"0\" ORDER BY _key DESC LIMIT 1"), "$(z)" },
-    /* No filter tests this, so the read fills a message before the query can stop it. */
-    { SQL("SELECT _key FROM t WHERE LENGTH(f[\"c\"]) = 6 LIMIT 1"), "$(a)", LINEAR },
+    /* No filter tests this, but a query takes local rows one by one, and stops its read at once. */
+    { SQL("SELECT _key FROM t WHERE LENGTH(f[\"c\"]) = 6 LIMIT 1"), "$(a)" },
+    /* Each row counts for its group. */
+    { SQL("SELECT MIN(_key) FROM t GROUP BY g[\"c\"], LENGTH(f[\"c\"])"), "$(a) $(z+1)", LINEAR },
     /* Expressions inside an interleave do not narrow the row set. */
     { SCAN(FILTER(INTERLEAVE(KEY("$(a).*") KEY("$(z).*")))), "$(a) $(z)", LINEAR },
     /* Only the start of a key finds a row. */

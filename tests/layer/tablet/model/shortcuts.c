@@ -62,10 +62,14 @@ static const char *const shortcuts[] = {
     "tablet filter sought a time",
     "tablet filter sought a regex's range",
     "tablet filter compared a literal", /* an escaped pattern, alone or before \C*, needs no RE2 */
-    "tablet filter made passes",        /* a condition reads the row again, and holds no cells */
+    "tablet filter made passes", /* a condition reads the row again, and holds no cells */
 
     /* ---- SQL. The stages check again all that is pushed down, except for order and limit. ---- */
     "sql schema cached",
+    "sql rows read directly", /* The query sees only whole rows, so a read can drop a part. */
+    "sql rows read from another server",
+    "sql tablet left during a direct read",
+    "sql read paused", /* It goes on behind the last row that the query has taken. */
     "sql row keys pushed down",
     "sql row ranges pushed down",
     "sql key fields pushed down", /* a delimiter may sort after the bytes of a field */

@@ -447,6 +447,16 @@ static CH_WAITS void change_something(void)
             reached("cells expired");
 }
 
+/* A query is short, so without a start of their own few splits and moves would fall into one. */
+static CH_WAITS void query_beside_a_reshape()
+{
+    if (ON_BLOCKSTORE && roll(6) == 0) {
+        trouble_reshape();
+        rest(roll(5 * CH_MS));
+    }
+    check_query();
+}
+
 static CH_WAITS void check_table(void)
 {
     check_read("{" BY_TABLE "}");
@@ -459,7 +469,7 @@ static CH_WAITS void check_table(void)
         if (roll(SCANS + QUERIES) < SCANS)
             check_scan(roll(2) * roll(roll(2) ? 5 : 1 + ROWS / 2));
         else
-            check_query();
+            query_beside_a_reshape();
         ch_gather_wait(&writer);
     }
 }
