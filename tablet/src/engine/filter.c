@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "base/search.h"
 #include "filter_int.h"
 
 /* Interleaves in a chain multiply a cell: forty of them would make 2^40 copies. So a row may cost
@@ -51,6 +52,39 @@ static bool in_bounds(const struct tab_node *node, struct base_bytes value)
             return false;
     }
     return true;
+}
+
+/* Most names are short, or differ early. A call of memcmp costs more than to compare those here. */
+static inline int compare_names(struct base_bytes a, struct base_bytes b)
+{
+    enum { SHORT_BYTES = 8 };
+    size_t len = MIN(a.len, b.len);
+    for (size_t i = 0; i < MIN(len, SHORT_BYTES); i++)
+        if (a.data[i] != b.data[i])
+            return a.data[i] - b.data[i];
+    return len > SHORT_BYTES ? base_bytes_cmp(a, b) : (a.len > b.len) - (a.len < b.len);
+}
+
+static bool ends_before(const struct tab_node *range, struct base_bytes family,
+                        struct base_bytes qualifier)
+{
+    int order = compare_names(range->text, family);
+    if (order != 0 || !range->high.set)
+        return order < 0;
+    return compare_names(range->high.value, qualifier) < (int)range->high.open;
+}
+
+size_t tab__find_range(const struct tab_node *list, struct base_bytes family,
+                       struct base_bytes qualifier)
+{
+    return BASE_SEARCH(i, list->branch_count, ends_before(list->branches[i], family, qualifier));
+}
+
+/* For a range that does not end before the cell. */
+static bool has_begun(const struct tab_node *range, const struct tab_out_cell *cell)
+{
+    return compare_names(cell->family, range->text) == 0 &&
+           compare_names(cell->qualifier, range->low.value) >= (int)range->low.open;
 }
 
 static bool has_bits(struct base_bytes value, struct base_bytes mask)
@@ -181,7 +215,7 @@ static bool passes(struct tab_filter *filter, struct tab_node *node,
     case NODE_ROW_LIMIT:
         return ++node->seen <= node->count;
     case NODE_COLUMN_LIMIT:
-        return within_column(node, cell);
+        return (node->is_in_hint && filter->reader_limits_columns) || within_column(node, cell);
     default:
         return false;
     }
@@ -205,6 +239,22 @@ static CH_WAITS void emit(struct tab_filter *filter, const struct tab_out_cell *
         filter->out(filter->self, cell);
 }
 
+static CH_WAITS void push_listed(struct tab_filter *filter, struct tab_node *node,
+                                 const struct tab_out_cell *cell)
+{
+    size_t at = tab__find_range(node, cell->family, cell->qualifier);
+    if (at < node->branch_count && has_begun(node->branches[at], cell))
+        push(filter, node->next, cell);
+    node->seen++;
+    if (node->ends_rows && at == node->branch_count && node->seen >= node->count)
+        filter->is_behind_list = true;
+    if (node->seen > node->count || filter->failure)
+        return;
+    struct tab_out_cell stripped = *cell;
+    stripped.value = BASE_BYTES_EMPTY;
+    push(filter, node->next, &stripped);
+}
+
 /* A branch goes on behind its fork, so each fork of a chain takes more of the stack. */
 static CH_WAITS void push_fork(struct tab_filter *filter, struct tab_node *node,
                                const struct tab_out_cell *cell)
@@ -215,6 +265,8 @@ static CH_WAITS void push_fork(struct tab_filter *filter, struct tab_node *node,
         filter->failure = TOO_MANY;
     else if (node->kind == NODE_CONDITION)
         push_condition(filter, node, cell);
+    else if (node->kind == NODE_COLUMN_LIST)
+        push_listed(filter, node, cell);
     for (size_t i = 0; node->kind == NODE_INTERLEAVE && i < node->branch_count && !filter->failure;
          i++)
         push(filter, node->branches[i], cell);
@@ -237,6 +289,7 @@ static void push(struct tab_filter *filter, struct tab_node *node, const struct 
         case NODE_FORK_END:
             node = node->fork; /* go on after the fork */
             break;
+        case NODE_COLUMN_LIST:
         case NODE_INTERLEAVE:
         case NODE_CONDITION:
             push_fork(filter, node, cell);
@@ -323,10 +376,13 @@ struct base_status tab_filter_push(struct tab_filter *filter, const struct tab_c
     filter->steps_left += STEPS_A_NODE * filter->node_count;
     filter->bytes_left += COPIES * bytes_of(&out);
     filter->copied = -bytes_of(&out);
+    filter->is_behind_list = false;
     push(filter, filter->first, &out);
-    /* With a plain row limit at the top, the rest of the row need not be read. */
+    /* With a plain row limit at the top, or behind the last listed column, the rest of the row need
+     * not be read. */
     struct tab_node *first = filter->first;
-    *done = first && first->kind == NODE_ROW_LIMIT && first->seen >= first->count;
+    *done = filter->is_behind_list ||
+            (first && first->kind == NODE_ROW_LIMIT && first->seen >= first->count);
     return check(filter);
 }
 
@@ -362,6 +418,7 @@ struct base_status tab_filter_step(struct tab_filter *filter, struct tab_row_rea
 {
     struct tab_cell_view cell;
     filter->lacks_value = false;
+    filter->reader_limits_columns = reader->hint.column_cells > 0;
     if (filter->reorders && tab__may_begin_passes(filter))
         begin_pass(filter, filter->all);
     bool done = !tab_row_reader_next_cell(reader, &cell);

@@ -1,6 +1,7 @@
 /* filter_compile.c: checks a RowFilter as the public service does, and builds the tree that
  * filter.c runs. TAB_FILTER_DEPTH_MAX bounds the recursion. */
 #include <math.h>
+#include <stdlib.h>
 
 #include "base/codec.h"
 #include "filter_int.h"
@@ -238,6 +239,54 @@ static struct base_status build_branch(struct builder *builder, const struct cha
     return status;
 }
 
+static int by_first_column(const void *left, const void *right)
+{
+    const struct tab_node *a = *(struct tab_node *const *)left,
+                          *b = *(struct tab_node *const *)right;
+    /* A lower bound that is not set is empty and closed, which means the same. */
+    return base_bytes_cmp(a->text, b->text)           ?:
+           base_bytes_cmp(a->low.value, b->low.value) ?: a->low.open - b->low.open;
+}
+
+/* For two column ranges in the order of their first columns. */
+static bool may_overlap(const struct tab_node *a, const struct tab_node *b)
+{
+    if (!base_bytes_eq(a->text, b->text))
+        return false;
+    int order = a->high.set ? base_bytes_cmp(a->high.value, b->low.value) : 1;
+    return order > 0 || (order == 0 && !a->high.open && !b->low.open);
+}
+
+/* An interleave tries all its branches for each cell, and again for each seek hint. If they only
+ * select distinct columns, one node with a sorted list does the same by a binary search. The
+ * interleave has just been built, so all later nodes are those of its branches. */
+static void list_columns(struct builder *builder, struct tab_node *node)
+{
+    const struct tab_node *last = node->branches[node->branch_count - 1];
+    bool adds_first_cells = last->kind == NODE_ROW_LIMIT && last->next->kind == NODE_STRIP &&
+                            last->next->next->kind == NODE_FORK_END;
+    size_t count = node->branch_count - adds_first_cells;
+    for (size_t i = 0; i < count; i++)
+        if (node->branches[i]->kind != NODE_COLUMN_RANGE ||
+            node->branches[i]->next->kind != NODE_FORK_END)
+            return;
+    struct tab_node **ranges =
+        base_arena_memdup(builder->arena, node->branches, count * sizeof(*ranges));
+    qsort(ranges, count, sizeof(*ranges), by_first_column);
+    for (size_t i = 1; i < count; i++)
+        if (may_overlap(ranges[i - 1], ranges[i]))
+            return;
+    node->kind = NODE_COLUMN_LIST;
+    node->branches = ranges;
+    node->branch_count = count;
+    node->count = adds_first_cells ? last->count : 0;
+    node->ends_rows = !builder->interleaves && !builder->filter->conditions && !builder->has_sink;
+    /* `node_count` stays, so that the filter may take as many steps as with the interleave. */
+    node->all_next = nullptr;
+    builder->filter->last = node;
+    builder->filter->shortcuts |= TAB_FILTER_HAD_COLUMN_LIST;
+}
+
 static struct base_status build_interleave(
     struct builder *builder, struct chain *chain,
     const Google__Bigtable__V2__RowFilter__Interleave *interleave)
@@ -254,6 +303,7 @@ static struct base_status build_interleave(
         node->branch_count++;
     }
     builder->interleaves--;
+    list_columns(builder, node);
     return BASE_STATUS_OK;
 }
 
@@ -382,10 +432,10 @@ static struct base_status build(struct builder *builder, const proto_filter *fil
 /* A hint makes the reader skip cells, which must be cells that the filter drops anyway. So only
  * certain nodes may stand before the hinted one: those that treat all cells of a column alike, and
  * time ranges. The start of a time range drops a tail of the column, never its head. */
-static struct tab_read_hint make_hint(const struct tab_filter *filter)
+static struct tab_read_hint make_hint(struct tab_filter *filter)
 {
     struct tab_read_hint hint = { 0 };
-    for (const struct tab_node *node = filter->first; node; node = node->next) {
+    for (struct tab_node *node = filter->first; node; node = node->next) {
         switch (node->kind) {
         case NODE_PASS:
         case NODE_ROW_REGEX:
@@ -403,6 +453,7 @@ static struct tab_read_hint make_hint(const struct tab_filter *filter)
             continue;
         case NODE_COLUMN_LIMIT:
             hint.column_cells = (uint32_t)node->count;
+            node->is_in_hint = true;
             return hint;
         default:
             return hint;

@@ -16,6 +16,10 @@ enum tab_node_kind {
     NODE_QUALIFIER_REGEX,
     NODE_VALUE_REGEX,
     NODE_COLUMN_RANGE,
+    /* It stands for an interleave of column ranges that do not overlap, which are its branches, in
+     * ascending order. Behind a cell it also passes a copy without the value, for the row's first
+     * `count` cells. SQL learns from such a copy that a row exists. */
+    NODE_COLUMN_LIST,
     NODE_VALUE_RANGE,
     NODE_VALUE_BITMASK,
     NODE_TIME_RANGE,
@@ -53,6 +57,10 @@ struct tab_node {
     int64_t start, end;             /* times; end 0: none */
     int64_t count;                  /* of cells, or of the regex's instructions */
     double probability;
+    /* This column limit is the hint's `column_cells`. */
+    bool is_in_hint;
+    /* All output passes this column list, in order. So nothing passes behind its last range. */
+    bool ends_rows;
     struct tab_node **branches; /* interleave: all; condition: predicate, true, false (or NULL) */
     size_t branch_count;
     struct tab_node *fork;  /* of a FORK_END */
@@ -79,6 +87,10 @@ struct tab_filter {
     bool has_output;  /* in this row */
     bool lacks_value; /* the last cell came without its value, so the passes must begin */
     bool has_passes;  /* this row's conditions are decided by passes of their own */
+    /* The last cell lay behind all ranges of a column list that ends rows. */
+    bool is_behind_list;
+    /* The reader applies the hint's column limit, so that node need not count the cells again. */
+    bool reader_limits_columns;
     struct tab_node *deciding; /* the end of the predicate that this pass is for; NULL: none */
     struct base_arena row_arena;
     size_t held_bytes, held_cells;
@@ -99,6 +111,9 @@ static inline bool tab__may_begin_passes(const struct tab_filter *filter)
     return filter->conditions > 0 && filter->conditions <= TAB_CONDITION_PASSES_MAX &&
            !filter->has_passes && !filter->has_output;
 }
+/* The first range of a column list that does not end before the column. `branch_count`: none. */
+size_t tab__find_range(const struct tab_node *list, struct base_bytes family,
+                       struct base_bytes qualifier);
 /* Whether a column limit is counting that column. */
 bool tab__is_counted(const struct tab_node *node, struct base_bytes family,
                      struct base_bytes qualifier);

@@ -57,6 +57,22 @@ static position in_bounds(struct tab_bound low, struct tab_bound high, position 
     return at;
 }
 
+static position in_range(const struct tab_node *node, position at)
+{
+    at = in_bounds(node->low, node->high, in_family(node, at));
+    return at.kind == TAB_IN_COLUMN ? at : ROW_END;
+}
+
+/* The ranges ascend, so the first one that has anything left has the earliest position. */
+static position in_list(const struct tab_node *node, position at)
+{
+    position need = ROW_END;
+    for (size_t i = tab__find_range(node, at.family, at.qualifier);
+         i < node->branch_count && need.kind == TAB_ROW_END; i++)
+        need = in_range(node->branches[i], at);
+    return need;
+}
+
 static position in_qualifiers(struct tab_filter *filter, struct tab_node *node, position at)
 {
     if (!node->regex)
@@ -131,8 +147,9 @@ static position chain_need(struct tab_filter *filter, struct tab_node *node, pos
     case NODE_QUALIFIER_REGEX:
         return in_qualifiers(filter, node, behind);
     case NODE_COLUMN_RANGE:
-        behind = in_bounds(node->low, node->high, in_family(node, behind));
-        return behind.kind == TAB_IN_COLUMN ? behind : ROW_END;
+        return in_range(node, behind);
+    case NODE_COLUMN_LIST:
+        return node->seen < node->count ? from : in_list(node, behind);
     case NODE_TIME_RANGE:
         return in_times(node, behind);
     case NODE_ROW_OFFSET:
@@ -175,6 +192,10 @@ static position node_value_need(struct tab_filter *filter, struct tab_node *node
     case NODE_VALUE_RANGE:
     case NODE_VALUE_BITMASK:
         return from;
+    case NODE_COLUMN_LIST: { /* The copies of the row's first cells have no values. */
+        position behind = node->next ? node->next->need : filter->deciding ? ROW_END : from;
+        return behind.kind == TAB_ROW_END ? behind : in_list(node, behind);
+    }
     default:
         return node_need(filter, node, from);
     }

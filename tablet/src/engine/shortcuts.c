@@ -23,8 +23,9 @@ void tab_shortcuts_probe(struct ch_env *env, uint32_t taken)
         "tablet large value left out",
         "tablet empty range met",
         "tablet filter compared a literal",
+        "tablet filter searched a list of columns",
     };
-    _Static_assert(1 << (sizeof(by_bit) / sizeof(by_bit[0]) - 1) == TAB_FILTER_HAD_LITERAL,
+    _Static_assert(1 << (sizeof(by_bit) / sizeof(by_bit[0]) - 1) == TAB_FILTER_HAD_COLUMN_LIST,
                    "each bit has a name");
     for (; taken; taken &= taken - 1)
         ch_sim_probe(env, by_bit[__builtin_ctz(taken)]);

@@ -23,6 +23,7 @@ enum tab_shortcut {
     TAB_VALUE_LEFT_OUT = 1 << 14,
     TAB_MET_EMPTY_RANGE = 1 << 15,
     TAB_FILTER_HAD_LITERAL = 1 << 16,
+    TAB_FILTER_HAD_COLUMN_LIST = 1 << 17,
 };
 
 /* Calls ch_sim_probe for each bit of `taken`. */

@@ -262,6 +262,34 @@ Test(filter, composition)
     base_arena_free(&arena);
 }
 
+/* An interleave of distinct columns becomes one sorted list, which must give what the interleave
+ * would: in any order of its branches, with overlaps, and where other cells go round the list. */
+Test(filter, lists_of_columns)
+{
+    F *fa = column_range("f", "a", "b"), *fb = column_range("f", "b", "ba");
+    F *ga = column_range("g", "a", "b"), *all = flag(CASE(PASS_ALL_FILTER));
+    F *first =
+        CHAIN(number(CASE(CELLS_PER_ROW_LIMIT_FILTER), 1), flag(CASE(STRIP_VALUE_TRANSFORMER)));
+    F *five =
+        CHAIN(number(CASE(CELLS_PER_ROW_LIMIT_FILTER), 5), flag(CASE(STRIP_VALUE_TRANSFORMER)));
+    F *of_g = regex(CASE(FAMILY_NAME_REGEX_FILTER), "g");
+    check("unsorted", INTERLEAVE(ga, fb, fa), "f:a@3=x f:a@2=y f:b@2=xy g:a@2=x");
+    check("overlapping", INTERLEAVE(column_range("f", "b", "c"), fb), "f:b@2=xy f:b@2=xy f:ba@1=z");
+    check("first cell", INTERLEAVE(fb, first), "f:a@3= f:b@2=xy");
+    check("first cell twice", INTERLEAVE(fa, first), "f:a@3=x f:a@3= f:a@2=y");
+    check("first cells behind the list", INTERLEAVE(fb, five),
+          "f:a@3= f:a@2= f:b@2=xy f:b@2= f:ba@1= g:a@2=");
+    check("in an interleave", INTERLEAVE(INTERLEAVE(fb, fa), of_g),
+          "f:a@3=x f:a@2=y f:b@2=xy g:a@2=x g:c\n@1=");
+    check("in a predicate", condition(INTERLEAVE(fb, fa), of_g, nullptr), "g:a@2=x g:c\n@1=");
+    check("behind a sink",
+          CHAIN(INTERLEAVE(CHAIN(of_g, flag(CASE(SINK))), all), INTERLEAVE(fb, fa)),
+          "f:a@3=x f:a@2=y f:b@2=xy g:a@2=x g:c\n@1=");
+    check("before a condition", CHAIN(INTERLEAVE(fb, fa), condition(ga, nullptr, all)),
+          "f:a@3=x f:a@2=y f:b@2=xy");
+    base_arena_free(&arena);
+}
+
 static void refused(const char *name, F *filter, enum base_code code, const char *says)
 {
     struct tab_filter *compiled;

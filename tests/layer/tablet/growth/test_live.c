@@ -36,6 +36,8 @@ SHAPE(wide_row_by_filters, WIDE_ROW, .requests = {
     { READ(CHAIN(OFFSET("3") FIRST(2))), "$(a+2) $(a+3)" },
     { READ(CHAIN(COLUMN("f", "$(m)") INTERLEAVE(ALL SINK) NONE)), "$(m)" },
     { READ(INTERLEAVE(COLUMN("f", "$(a)") COLUMN("f", "$(z)") FAMILY("g"))), "$(a) $(z) right" },
+    { READ(INTERLEAVE(COLUMN("g", "c") COLUMN("f", "$(z)") COLUMN("f", "$(m)")
+                      CHAIN(FIRST(1) STRIP))), "- $(m) $(z) right" },
     { READ(INTERLEAVE(CHAIN(FAMILY("f") FIRST(1)) FAMILY("g"))), "$(a) right" },
     { READ(IF(COLUMN("f", "$(m)"), FAMILY("g"), FAMILY("e"))), "right" },
     { READ(IF(CHAIN(FAMILY("g") VALUE("wrong")), ALL, FAMILY("e"))), "left" },

@@ -165,9 +165,29 @@ static const char *some_columns(void)
                 ends & 2 ? TEXT("'endQualifier%s':<%s>,", ONE_OF("Open", "Closed"), end) : "");
 }
 
+/* Such an interleave becomes a sorted list, unless its ranges overlap. */
+static const char *some_column_list()
+{
+    const char *branches = "";
+    for (int count = 2 + roll(2); count > 0; count--) {
+        const char *name = some_qualifier();
+        branches =
+            TEXT("%s{%s},", branches,
+                 roll(2) ? some_columns()
+                         : TEXT("'columnRangeFilter':{'familyName':'%c','startQualifierClosed':"
+                                "<%s>,'endQualifierClosed':<%s>}",
+                                'a' + some_family(true), name, name));
+    }
+    if (roll(2))
+        branches = TEXT("%s{'chain':{'filters':[{'cellsPerRowLimitFilter':%d},"
+                        "{'stripValueTransformer':true}]}}",
+                        branches, 1 + roll(3));
+    return TEXT("'interleave':{'filters':[%s]}", branches);
+}
+
 static const char *some_leaf(int may)
 {
-    switch (roll(12)) {
+    switch (roll(13)) {
     case 0:
         return ONE_OF("'rowKeyRegexFilter':<[ab].*>", "'rowKeyRegexFilter':<a\\C*>",
                       TEXT("'rowKeyRegexFilter':<%s>", model_keys[ROWS / 2]),
@@ -193,6 +213,8 @@ static const char *some_leaf(int may)
     case 9:
         return may & LABELS ? TEXT("'applyLabelTransformer':'l%d'", roll(9))
                             : "'stripValueTransformer':true";
+    case 10:
+        return some_column_list();
     default:
         return may & SINKS ? "'sink':true" : "'passAllFilter':true";
     }

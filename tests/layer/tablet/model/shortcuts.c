@@ -62,6 +62,7 @@ static const char *const shortcuts[] = {
     "tablet filter sought a time",
     "tablet filter sought a regex's range",
     "tablet filter compared a literal", /* an escaped pattern, alone or before \C*, needs no RE2 */
+    "tablet filter searched a list of columns", /* Its ranges do not overlap. */
     "tablet filter made passes", /* a condition reads the row again, and holds no cells */
 
     /* ---- SQL. The stages check again all that is pushed down, except for order and limit. ---- */
