@@ -4,6 +4,7 @@
 
 #include "chassis/sim.h"
 #include "engine/chunk.h"
+#include "engine/chunk_wire.h"
 #include "tablet/client_chunks.h"
 #include "test.h"
 
@@ -129,6 +130,43 @@ static void dropped_row(void *arg)
 Test(chunk, a_dropped_row_leaves_nothing)
 {
     in_fiber(dropped_row);
+}
+
+static void expect_same_bytes(const Google__Bigtable__V2__ReadRowsResponse *message)
+{
+    struct base_buf wanted = {}, got = {};
+    ch_proto_encode(&message->base, &wanted);
+    tab_chunks_encode(message, &got);
+    cr_assert(base_bytes_eq(base_buf_bytes(&got), base_buf_bytes(&wanted)));
+    base_buf_free(&wanted);
+    base_buf_free(&got);
+}
+
+/* The encoder of chunks writes the same bytes as protobuf-c, whichever fields are empty, and at the
+ * sizes at which a length or a timestamp takes a further byte. */
+Test(chunk, the_encoder_agrees_with_protobuf)
+{
+    static const uint8_t text[1 << 14] = { 1 };
+    static const size_t sizes[] = { 0, 1, 125, 126, 127, 128, sizeof(text) - 1, sizeof(text) };
+    static const int64_t times[] = { 0, 127, 128, 1700000000000000, INT64_MAX, -1, 1, 1 << 14 };
+    for (size_t i = 0; i < 8 * 8 * 8; i++) {
+        struct tab_chunker chunker;
+        struct tab_out_cell cell = { .family = BASE_BYTES_LIT("f"),
+                                     .qualifier = base_bytes(text, sizes[i % 8]),
+                                     .value = base_bytes(text, sizes[i / 8 % 8]),
+                                     .label = base_bytes("l", i % 11 == 0),
+                                     .timestamp_us = times[i / 64] };
+        tab_chunker_init(&chunker);
+        chunker.limit = i % 7 ? chunker.limit : 1000;
+        tab_chunker_begin_row(&chunker, base_bytes(text, sizes[1 + i % 7]));
+        tab_chunker_cell(&chunker, &cell);
+        tab_chunker_cell(&chunker, &cell);
+        tab_chunker_end_row(&chunker);
+        const Google__Bigtable__V2__ReadRowsResponse *message;
+        while ((message = tab_chunker_take(&chunker, true)))
+            expect_same_bytes(message);
+        tab_chunker_destroy(&chunker);
+    }
 }
 
 struct bad {

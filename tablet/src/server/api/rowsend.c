@@ -5,6 +5,7 @@
 #include "chassis/proto.h"
 #include "chassis/sim.h"
 #include "chassis/trace.h"
+#include "engine/chunk_wire.h"
 #include "error_details.h"
 
 typedef Google__Bigtable__V2__ReadRowsResponse__CellChunk cell_chunk;
@@ -134,6 +135,23 @@ struct base_status tab_send_in_turn(struct ch_call *call, const struct tab_claim
     return status;
 }
 
+/* Only protobuf-c's encoding can wait for the call's status, which saves a packet. For a few chunks
+ * that is worth more than the faster encoding. */
+static CH_WAITS struct base_status send_message(
+    struct tab_row_sender *sender, const Google__Bigtable__V2__ReadRowsResponse *message)
+{
+    enum { FEW_CHUNKS = 64 };
+    struct ch_env *env = sender->rows->env;
+    if (message->n_chunks <= ch_sim_threshold(env, "tablet chunks sent lazily", 1, FEW_CHUNKS))
+        return ch_call_send_lazily(sender->call, message);
+    struct base_buf encoded = {};
+    ch_sim_probe(env, "tablet chunks encoded without descriptors");
+    tab_chunks_encode(message, &encoded);
+    struct base_status status = ch_call_send_encoded(sender->call, &encoded);
+    base_buf_free(&encoded);
+    return status;
+}
+
 struct base_status tab_row_sender_send(struct tab_row_sender *sender,
                                        const Google__Bigtable__V2__ReadRowsResponse *message)
 {
@@ -147,7 +165,7 @@ struct base_status tab_row_sender_send(struct tab_row_sender *sender,
     if (sender->parts || (!sender->in_row && sender->row.len == 0))
         return sender->claim && sender->claim->has_turn
                    ? tab_send_in_turn(sender->call, sender->claim, &message->base)
-                   : ch_call_send_lazily(sender->call, message);
+                   : send_message(sender, message);
     struct base_status status = add_part(sender, message);
     if (base_failed(status) || sender->in_row)
         return status;

@@ -14,6 +14,7 @@ static const char *const shortcuts[] = {
     "strata_tablet_reads_passed_unary_total",
     "tablet row too large for a unary call",
     "tablet large row joined",
+    "tablet chunks encoded without descriptors",
     "tablet read outgrew its allowance", /* it takes its row back, and reads it again */
     "tablet scan took a new cursor",     /* it goes on behind the last row that it has sent */
     "tablet rows narrowed by a regex",   /* every match lies in the regex's ranges */
