@@ -398,7 +398,8 @@ static CH_WAITS void take_key(struct page *page, struct tab_cursor *cursor, stru
 {
     uint64_t taken = page->taken;
     if (!take_if_key(page, cursor, row) ||
-        (page->taken == taken && cursor->skips_history && !take_from_history(page, cursor))) {
+        (page->taken == taken && tab_cursor_skips_history_of(cursor, page->key) &&
+         !take_from_history(page, cursor))) {
         page->over = true;
         return;
     }

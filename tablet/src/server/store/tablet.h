@@ -332,6 +332,9 @@ bool tab_cursor_open_row(struct tab_cursor *cursor, struct tab_tablet *tablet,
 /* Counts the cell that the reader has just returned as dead, if it is a tombstone below the
  * floor. */
 void tab_cursor_note_cell(struct tab_cursor *cursor, const struct tab_cell_view *cell);
+/* Whether a history file that the cursor leaves out may hold the row, by that file's bounds and its
+ * Bloom filter. */
+bool tab_cursor_skips_history_of(const struct tab_cursor *cursor, struct base_bytes row);
 /* Whether the tablet has a newer view. If so, read what follows with a new cursor. */
 bool tab_cursor_stale(const struct tab_cursor *cursor);
 /* Returns the caller's `status` if that has failed, else the reader's. */

@@ -144,6 +144,15 @@ static void share_empty_ranges(struct tab_cursor *cursor)
 
 /* ---- cursors ---- */
 
+static uint64_t bloom_hash_of(struct base_bytes row)
+{
+    struct base_buf encoded = {};
+    tab_key_put_row(&encoded, row);
+    uint64_t hash = tab_bloom_hash(base_buf_bytes(&encoded));
+    base_buf_free(&encoded);
+    return hash;
+}
+
 void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
                      const struct base_bytes *row, struct tab_read_hint hint)
 {
@@ -154,13 +163,7 @@ void tab_cursor_open(struct tab_cursor *cursor, struct tab_tablet *tablet,
     for (size_t i = 0; i < view->memtable_count; i++)
         if (!tab_memtable_empty(view->memtables[i]) || i == 0)
             sources[count++] = tab_memtable_iter(view->memtables[i]);
-    uint64_t hash = 0;
-    if (row) {
-        struct base_buf encoded = { 0 };
-        tab_key_put_row(&encoded, *row);
-        hash = tab_bloom_hash(base_buf_bytes(&encoded));
-        base_buf_free(&encoded);
-    }
+    uint64_t hash = row ? bloom_hash_of(*row) : 0;
     uint64_t rows = row || !hint.rows ? 0 : rows_of(view);
     bool limited = tablet->table != TAB_TABLE_METADATA;
     cursor->claim = (struct tab_claim){ limited ? &tablet->store->shelf.large : NULL };
@@ -214,6 +217,21 @@ bool tab_cursor_open_row(struct tab_cursor *cursor, struct tab_tablet *tablet,
     tab_cursor_open(cursor, tablet, &row, hint);
     tab_row_reader_seek(&cursor->reader, row);
     return tab_row_reader_next_row(&cursor->reader, &found) && base_bytes_eq(found, row);
+}
+
+bool tab_cursor_skips_history_of(const struct tab_cursor *cursor, struct base_bytes row)
+{
+    if (!cursor->skips_history)
+        return false;
+    uint64_t hash = bloom_hash_of(row);
+    for (size_t i = 0; i < cursor->view->file_count; i++) {
+        const struct tab_sstable *file = cursor->view->files[i];
+        if (cursor->left_out[i] && tab_is_history(file->meta) &&
+            tab_sstable_may_hold(file, row, hash))
+            return true;
+    }
+    ch_sim_probe(cursor->tablet->store->env, "tablet history lacks a key");
+    return false;
 }
 
 bool tab_cursor_stale(const struct tab_cursor *cursor)

@@ -43,6 +43,22 @@ STORY(a_scan_costs_its_live_rows_and_history_expires_unread)
     cr_assert(collected.rows == DEAD / 2 && collected.overdue_bytes == 0);
 }
 
+/* A join asks for many keys that have never existed. Only a key that history may hold is worth a
+ * second cursor, whether the keys have a cursor each or share one. */
+STORY(absent_keys_open_no_cursor_for_history)
+{
+    enum { FIRST_LIVE = TURNS * LIVE, FIRST_ABSENT = FIRST_LIVE + LIVE, KEYS = 100, SLACK = 5 };
+    age(0);
+    tell(0, 100, 0);
+    settle();
+    cr_assert_gt(files().history, 0);
+    cr_assert_eq(lookup_cursors(0, 0, 10, 1), 2 * 10);
+    cr_assert_leq(lookup_cursors(0, FIRST_ABSENT, FIRST_ABSENT + 3 * KEYS, 3), KEYS + SLACK);
+    cr_assert_leq(lookup_cursors(0, FIRST_LIVE, FIRST_ABSENT + KEYS, 1), SLACK);
+    cr_assert_gt(ch_sim_probe_count(cell->sim, "tablet history lacks a key"), 0);
+    check(0, NOW);
+}
+
 static CH_WAITS void older_files(void)
 {
     age(0);

@@ -256,6 +256,20 @@ uint64_t scan_cost(int prefix, int64_t time)
     return counted("strata_tablet_entries_read_total") - before;
 }
 
+uint64_t lookup_cursors(int prefix, int from, int to, int stride)
+{
+    static struct found found;
+    struct tab_snapshot_read read = scan_of(prefix, NOW);
+    struct base_bytes *keys = BASE_NEW_ARRAY(&arena, struct base_bytes, PREFIX_ROWS);
+    for (int row = from; row < to; row += stride)
+        keys[read.key_count++] = row_of(prefix, row);
+    read.keys = keys;
+    found.first = prefix;
+    uint64_t before = counted("strata_tablet_reads_total");
+    OK(tab_snapshot_rows(client, &read, soon(), on_row, &found));
+    return counted("strata_tablet_reads_total") - before;
+}
+
 struct files files(void)
 {
     const Strata__Tablet__V1__ListTabletsReply *all = tablets_of(VERSIONED);

@@ -44,6 +44,8 @@ struct base_status merge(int prefix, int row) CH_WAITS;
 void check(int prefix, int64_t time) CH_WAITS;
 /* The entries that a scan of the prefix steps over. */
 uint64_t scan_cost(int prefix, int64_t time) CH_WAITS;
+/* The cursors that a read of the present opens for every `stride`th row of [from, to). */
+uint64_t lookup_cursors(int prefix, int from, int to, int stride) CH_WAITS;
 
 struct files {
     uint64_t current, history;
