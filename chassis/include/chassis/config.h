@@ -10,7 +10,8 @@
  * reads the struct's field each time.
  *
  * The size of a cache may be `auto`. It then follows the task's share of its machine's memory,
- * which the agent puts into the environment. */
+ * which the agent puts into the environment. A size or an integer whose default is `auto`, and that
+ * has no rule for it, holds -1 in an int64_t. The service then decides what that means. */
 #ifndef CHASSIS_CONFIG_H
 #define CHASSIS_CONFIG_H
 
@@ -26,10 +27,12 @@
  * less in proportion below that. Of a larger share it takes one in `parts` further bytes. */
 enum { CH_USUAL_SHARE_MIB = 2048 };
 struct ch_config_auto {
-    uint32_t usual_mib; /* 0: the key cannot be `auto` */
+    uint32_t usual_mib; /* 0: the key has no rule */
     uint32_t parts;
     uint32_t most_mib; /* 0: no limit */
 };
+/* The bytes that the rule gives in this task. */
+int64_t ch_config_auto_size(const struct ch_config_auto *rule);
 
 enum ch_config_type {
     CH_CONFIG_STRING,

@@ -43,7 +43,7 @@ static bool bool_parse(const char *text, bool *value)
     return *value || strcmp(text, "false") == 0;
 }
 
-static int64_t auto_size(const struct ch_config_auto *rule)
+int64_t ch_config_auto_size(const struct ch_config_auto *rule)
 {
     const char *text = getenv(CH_MEMORY_SHARE);
     uint64_t share_mib = text ? strtoull(text, NULL, 10) >> 20 : 0, mib = rule->usual_mib;
@@ -78,10 +78,11 @@ static void put_number(struct base_buf *out, enum ch_config_type type, int64_t v
         base_buf_printf(out, "%" PRId64, value);
 }
 
-/* An integer whose default is `auto` holds -1 for that. */
+/* Whether the key holds -1 for `auto`. */
 static bool has_auto(const struct ch_config_key *key)
 {
-    return key->type == CH_CONFIG_INT && key->fallback && strcmp(key->fallback, "auto") == 0;
+    return (key->type == CH_CONFIG_INT || key->type == CH_CONFIG_SIZE) &&
+           !key->automatic.usual_mib && key->fallback && strcmp(key->fallback, "auto") == 0;
 }
 
 void ch__config_value(const struct ch_config_key *key, const void *config, struct base_buf *out)
@@ -120,6 +121,10 @@ struct base_status ch__config_value_set(const struct ch_config_key *key, void *c
     void *field = (char *)config + key->offset;
     int64_t number = 0;
     bool good = true;
+    if (has_auto(key) && strcmp(text, "auto") == 0) {
+        *(int64_t *)field = -1;
+        return BASE_STATUS_OK;
+    }
     switch (key->type) {
     case CH_CONFIG_STRING:
         *(char **)field = base_arena_strdup(arena, text);
@@ -128,15 +133,11 @@ struct base_status ch__config_value_set(const struct ch_config_key *key, void *c
         good = bool_parse(text, field);
         break;
     case CH_CONFIG_INT:
-        if (has_auto(key) && strcmp(text, "auto") == 0) {
-            *(int64_t *)field = -1;
-            return BASE_STATUS_OK;
-        }
         good = int_parse(text, &number);
         break;
     case CH_CONFIG_SIZE:
         if (key->automatic.usual_mib && strcmp(text, "auto") == 0)
-            number = auto_size(&key->automatic);
+            number = ch_config_auto_size(&key->automatic);
         else
             good = base_size_parse(text, (uint64_t *)&number);
         break;

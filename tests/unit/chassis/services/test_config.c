@@ -310,3 +310,17 @@ Test(config, an_automatic_size_follows_the_share_of_memory, .fini = cleanup)
     cr_assert_eq(auto_mib("68719476736", "--size=3MiB"), 3);
     must_fail(PARSE("--size=auto"), "must be a size");
 }
+
+Test(config, an_automatic_size_without_a_rule_is_left_to_the_service, .fini = cleanup)
+{
+    /* The service must be able to tell it from every size that a user can give. */
+    static const struct ch_config_key key =
+        CH_CONFIG(demo, size, "size", CH_CONFIG_SIZE, "auto", "a cache");
+    const struct ch_config_table table = { .keys = &key, .count = 1 };
+
+    OK(ch_config_parse(&table, 1, (void *[]){ &demo }, 1, (char *[]){ "demo" }, &arena));
+    cr_assert_eq((int64_t)demo.size, -1);
+    OK(ch_config_parse(&table, 1, (void *[]){ &demo }, 2, (char *[]){ "demo", "--size=0" },
+                       &arena));
+    cr_assert_eq(demo.size, 0);
+}
