@@ -28,7 +28,10 @@ static CH_WAITS void bench_start(struct bench *bench)
                                           .cache_bytes = 1 << 20,
                                           .conflict_bytes = 1 << 20 };
     bench->server.first_shards = 1;
-    bench->server.budgets = (struct txn__budgets){ 1 << 20, 1 << 20, TXN__KEPT_BYTES_MAX };
+    bench->server.budgets =
+        (struct txn__budgets){ .conflict = 1 << 20, .kept = TXN__KEPT_BYTES_MAX };
+    bench->server.row_cache =
+        (struct txn__row_cache){ .bytes_max = 1 << 20, .map_bytes_max = 1 << 20 };
     txn__metrics_init(bench->env, &bench->metrics);
     bench->shard = (struct txn__shard){ .env = bench->env,
                                         .server = &bench->server,

@@ -74,6 +74,8 @@ static const char *const shortcuts[] = {
     /* It is answered from a txserver's memory (R3, R5, R6, R8, S10, E1). */
     "txlayer values found in memory",
     "txlayer get bypassed the caches",
+    "txlayer rows of another shard evicted",
+    "txlayer rows freed in steps",
     "txlayer cached page used",
     "txlayer cached page confirmed",
     "txlayer cached page outdated",

@@ -41,7 +41,7 @@ static const struct {
         "--metadata-split-bytes=512|2KiB|32MiB", "--busy-requests-per-second=0|50|200" } },
     { "txserver",
       3,
-      { "--log-bytes=16KiB|256KiB|32MiB", "--cache-bytes=3KiB|64KiB|64MiB", "--retention=30s|3600s",
+      { "--log-bytes=16KiB|256KiB|32MiB", "--cache-bytes=3KiB|64KiB|auto", "--retention=30s|3600s",
         "--sweep-every=3s|600s", "--behind-bytes=64KiB|256MiB", "--conflict-bytes=32KiB|128MiB",
         "--count-rows=1|2|5" },
       true },

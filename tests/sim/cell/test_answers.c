@@ -297,8 +297,10 @@ static void run_seed(uint64_t seed)
 {
     /* Crashes can delay a query's checks beyond a short retention. */
     static const int64_t retentions_s[] = { 0, 3600, SHORT_RETENTION_S, 0, 3600 };
-    /* A zone that has fallen behind lacks the past. */
-    static const char *const limits[] = { "--retention=3600s", "--behind-bytes=256MiB", NULL };
+    /* A zone that has fallen behind lacks the past. And shards compete for the row cache only if
+     * the database is sharded, and each of them may use all of it. */
+    const char *const limits[] = { "--retention=3600s", "--behind-bytes=256MiB",
+                                   seed % 2 && seed % 8 != 7 ? "--cache-bytes=auto" : NULL, NULL };
     struct cell_options options = {
         .thresholds = true,
         .patient = true,

@@ -9,6 +9,9 @@
 
 enum { KEYS = 40, STEPS = 3000, VERSIONS = STEPS };
 
+/* One map may use all of this cache, which lives as long as the enclosing block. */
+#define CACHE_OF(bytes) (&(struct txn__row_cache){ .bytes_max = (bytes), .map_bytes_max = (bytes) })
+
 /* Everything ever committed; `applied` of them are in the table. */
 struct model {
     struct write {
@@ -135,7 +138,8 @@ static void run(uint64_t seed, size_t bytes_max)
 {
     struct dice dice = { seed };
     struct model *model = calloc(1, sizeof(*model));
-    struct txn__rows *rows = txn__rows_new(bytes_max, 0, 1);
+    struct txn__row_cache *cache = CACHE_OF(bytes_max);
+    struct txn__rows *rows = txn__rows_new(cache, 0, 1), *other = txn__rows_new(cache, 0, 2);
     struct txn__pin pin;
     size_t pinned_at = 0, hits = 0;
     bool pinned = false;
@@ -156,6 +160,8 @@ static void run(uint64_t seed, size_t bytes_max)
                 txn__rows_applied(rows, model->writes[model->applied].version);
             txn__rows_applied_all(rows);
         }
+        if (seed % 3 == 0 && roll(&dice, 2) == 0) /* Another shard takes the cache. */
+            txn__rows_fill(other, key_at(roll(&dice, KEYS)), 1, &(struct txn__seen){ 0 });
         /* A scan: it reads the table at the pin, and merges later. */
         if (!pinned && roll(&dice, 8) == 0) {
             txn__rows_pin(rows, &pin);
@@ -175,6 +181,7 @@ static void run(uint64_t seed, size_t bytes_max)
     if (pinned)
         txn__rows_unpin(rows, &pin);
     txn__rows_free(rows);
+    txn__rows_free(other);
     free(model);
 }
 
@@ -192,7 +199,7 @@ Test(rows, memory_and_table_are_one_store)
 Test(rows, memory_is_bounded)
 {
     /* Applied rows leave when the limit is passed; what is not applied stays. */
-    struct txn__rows *rows = txn__rows_new(10000, 0, 1);
+    struct txn__rows *rows = txn__rows_new(CACHE_OF(10000), 0, 1);
     uint8_t value[100] = { 0 };
     for (uint64_t ts = 1; ts <= 2000; ts++) {
         uint8_t key[2] = { (uint8_t)ts, (uint8_t)(ts >> 8) };
@@ -216,7 +223,7 @@ Test(rows, a_bulk_commit_leaves_the_cache_as_it_was)
     /* Its rows are many times the limit. The rows that were read stay, with their new values. */
     enum { READ = 20, WRITTEN = 5000 };
     static struct txn__version *versions[WRITTEN];
-    struct txn__rows *rows = txn__rows_new(10000, 0, 1);
+    struct txn__rows *rows = txn__rows_new(CACHE_OF(10000), 0, 1);
     struct txn__seen seen;
     for (uint32_t i = 0; i < 2 * READ; i++) /* the loader finds the second half missing */
         txn__rows_fill(rows, base_bytes(&i, 4), 1, &(struct txn__seen){ i < READ, i < READ });
@@ -244,7 +251,7 @@ Test(rows, index_entries_do_not_evict_entities)
 {
     /* An update writes several rows without a value. Only the newest of them stay. */
     enum { READ = 400, WRITTEN = 5000, BYTES_MAX = 100000 };
-    struct txn__rows *rows = txn__rows_new(BYTES_MAX, 0, 1);
+    struct txn__rows *rows = txn__rows_new(CACHE_OF(BYTES_MAX), 0, 1);
     struct txn__seen seen = { true, 1, value_of(1) };
     for (uint32_t i = 1; i < READ; i++)
         txn__rows_fill(rows, base_bytes(&i, 4), 1, &seen);
@@ -266,6 +273,84 @@ Test(rows, index_entries_do_not_evict_entities)
     txn__rows_free(rows);
 }
 
+/* Reads the rows below `count`, and fills in those that are missing. Returns their number. */
+static size_t misses(struct txn__rows *rows, uint32_t count)
+{
+    size_t missed = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct txn__seen seen = { .found = true, .timestamp = 1, .value = BASE_BYTES_LIT("v") };
+        if (txn__rows_get(rows, base_bytes(&i, 4), 2, 0, &seen))
+            continue;
+        txn__rows_fill(rows, base_bytes(&i, 4), 2, &seen);
+        missed++;
+    }
+    return missed;
+}
+
+Test(rows, maps_share_one_cache)
+{
+    /* The rows that were used longest ago leave, whichever map has them. But a map that reads more
+     * than the cache holds cannot take the few rows of a quiet one. */
+    enum { BYTES_MAX = 100000, MOST = 550, FEW = 20, FLOOD = 5000 };
+    struct txn__row_cache *cache = CACHE_OF(BYTES_MAX);
+    struct txn__rows *a = txn__rows_new(cache, 0, 1), *b = txn__rows_new(cache, 0, 2),
+                     *quiet = txn__rows_new(cache, 0, 3);
+    cr_assert_eq(misses(quiet, FEW), FEW);
+    for (int turn = 0; turn < 4; turn++) {
+        struct txn__rows *busy = turn % 2 ? a : b;
+        cr_assert_gt(misses(busy, MOST), MOST / 2);
+        cr_assert_eq(misses(busy, MOST), 0);
+        cr_assert_gt(txn__rows_bytes(busy), BYTES_MAX * 3 / 4);
+        cr_assert_leq(txn__rows_bytes(a) + txn__rows_bytes(b) + txn__rows_bytes(quiet), BYTES_MAX);
+    }
+    cr_assert_not(txn__rows_has_room(quiet, 1000));
+    misses(a, FLOOD);
+    cr_assert_eq(misses(quiet, FEW), 0);
+    txn__rows_free(a);
+    cr_assert(txn__rows_has_room(quiet, BYTES_MAX * 3 / 4));
+    txn__rows_check(b);
+    txn__rows_free(b);
+    txn__rows_free(quiet);
+}
+
+Test(rows, index_entries_of_all_maps_share_an_eighth)
+{
+    /* Otherwise eight shards with writes could evict all entities of a shard with reads. */
+    enum { WRITERS = 9, READ = 500, WRITTEN = 300, BYTES_MAX = 100000 };
+    struct txn__row_cache *cache = CACHE_OF(BYTES_MAX);
+    struct txn__rows *reader = txn__rows_new(cache, 0, 1), *writers[WRITERS];
+    size_t bytes = 0;
+    misses(reader, READ);
+    for (size_t w = 0; w < WRITERS; w++) {
+        writers[w] = txn__rows_new(cache, 0, 1);
+        for (uint32_t i = 0; i < WRITTEN; i++)
+            txn__rows_applied(writers[w], put_bare(writers[w], base_bytes(&i, 4)));
+        txn__rows_applied_all(writers[w]);
+    }
+    cr_assert_eq(misses(reader, READ), 0);
+    for (size_t w = 0; w < WRITERS; w++) {
+        bytes += txn__rows_bytes(writers[w]);
+        txn__rows_free(writers[w]);
+    }
+    cr_assert(bytes > 0 && bytes <= BYTES_MAX / 8);
+    txn__rows_free(reader);
+}
+
+Test(rows, a_map_that_shrinks_gives_back_its_hash_table)
+{
+    /* txn__rows_check asserts that the table is not much larger than its rows need. */
+    enum { ROWS = 60000, STEP_BYTES = 1 << 20 };
+    struct txn__rows *rows = txn__rows_new(CACHE_OF(SIZE_MAX), 0, 1);
+    misses(rows, ROWS);
+    for (size_t before = txn__rows_bytes(rows); txn__rows_shrink(rows, STEP_BYTES);) {
+        cr_assert_lt(before - txn__rows_bytes(rows), STEP_BYTES + 1000);
+        before = txn__rows_bytes(rows);
+    }
+    cr_assert_eq(txn__rows_bytes(rows), 0);
+    txn__rows_check(rows);
+    txn__rows_free(rows);
+}
+
 static size_t scanned(struct txn__rows *rows, const char *from, const char *to)
 {
     struct txn__rows_cursor at = { rows, strcmp(from, to) > 0, base_bytes_str(to), 2 };
@@ -280,7 +365,7 @@ Test(rows, rows_are_sorted_only_for_a_scan_that_comes_near_them)
     /* An index build scans beside what it writes. No scan sorts a whole backlog, and while scans
      * do come, the writers sort. */
     enum { WRITTEN = 40000 };
-    struct txn__rows *rows = txn__rows_new(0, 0, 1);
+    struct txn__rows *rows = txn__rows_new(CACHE_OF(0), 0, 1);
     char key[16];
     put_bare(rows, base_bytes_str("d"));
     put_bare(rows, base_bytes_str("c"));

@@ -2,6 +2,7 @@
 #include "pages.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uthash.h>
 
 #include <bsd/sys/queue.h>
@@ -106,7 +107,7 @@ void txn__pages_drop(struct txn__pages *pages, const struct txn__page_scan *scan
 void txn__pages_put(struct txn__pages *pages, const struct txn__page_scan *scan,
                     const struct txn__page *page)
 {
-    if (page->bytes > pages->bytes_max / TXN__PAGES_SHARE ||
+    if (page->bytes > MIN(pages->bytes_max / TXN__PAGES_SHARE, TXN__CACHED_PAGE_BYTES_MAX) ||
         unchanged_since(scan, page) > scan->timestamp)
         return;
     txn__pages_drop(pages, scan, page);

@@ -10,7 +10,9 @@
 #include "conflict.h"
 #include "merge.h"
 
-enum { TXN__PAGES_SHARE = 128 }; /* a page with over this part of all bytes is not cached */
+/* A page is not cached if it has over this part of all bytes, or over so many. Most large pages
+ * are those of long walks, which would only pay for the copy and evict the small pages. */
+enum { TXN__PAGES_SHARE = 128, TXN__CACHED_PAGE_BYTES_MAX = 128 << 10 };
 
 struct txn__pages;
 

@@ -21,10 +21,16 @@
 enum {
     VERSIONS_KEPT = 4, /* applied versions a row keeps, for reads a little in the past */
     BUCKETS_MIN = 64,
+    /* A hash table of this size never shrinks, because the rows of each bulk commit refill it. */
+    BUCKETS_KEPT = 1 << 16,
+    BUCKETS_PER_ROW_MAX = 8, /* A larger table shrinks when it is emptier than this. */
     PREFETCHED_MAX = 8,
     UNSORTED_MAX = 32768, /* rows that one scan may have to sort */
     SORTING_GROUPS = 16,  /* after such a scan, writers sort for so many groups of applies */
-    BARE_SHARE = 8,       /* POOL_BARE may have this part of the byte limit */
+    BARE_SHARE = 8,       /* POOL_BARE may have this part of a byte limit */
+    EVEN_SHARE = 8,       /* The maps divide this part of the cache evenly. */
+    /* A map loses at most so much before the oldest rows of all maps are compared again. */
+    EVICTED_BYTES_MAX = 32 << 10,
 };
 
 /* What brought a row into memory decides how long it is cached. */
@@ -56,6 +62,7 @@ struct row {
     union {
         RB_ENTRY(row) tree;       /* next to the key, which a search reads with it */
         TAILQ_ENTRY(row) waiting; /* in `unsorted` */
+        uint64_t used_at;         /* It orders a row that is only cached, by the cache's `uses`. */
     };
     uint32_t len;
     bool held, in_tree;
@@ -71,6 +78,9 @@ struct bucket {
 };
 
 struct txn__rows {
+    struct txn__row_cache *cache;
+    struct txn__rows *next; /* This is the cache's next map. */
+    size_t counted[POOLS];  /* The cache's sums include so many bytes of each pool. */
     struct row_tree tree;
     struct row *last, *after_last; /* the tree's newest row and its successor; `last` may be NULL */
     struct use_list unsorted;      /* the held rows that are not in the tree, oldest first */
@@ -85,7 +95,7 @@ struct txn__rows {
     struct txn__pin pins;               /* ring, oldest after the head */
     struct txn__slabs slabs[POOL_MAIN]; /* of the other pools */
     size_t main_bytes;
-    size_t bytes_max, unapplied_bytes;
+    size_t unapplied_bytes;
     uint64_t evicted, group; /* group: the last finished group of applies */
 };
 
@@ -224,7 +234,7 @@ static struct row *find(const struct txn__rows *rows, struct base_bytes key, uin
     }
 }
 
-struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed)
+struct txn__rows *txn__rows_new(struct txn__row_cache *cache, uint64_t evicted, uint64_t seed)
 {
     struct txn__rows *rows = base_calloc(1, sizeof(*rows));
     RB_INIT(&rows->tree);
@@ -233,7 +243,10 @@ struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t see
     for (size_t pool = 0; pool < POOLS; pool++)
         TAILQ_INIT(&rows->uses[pool]);
     rows->pins.before = rows->pins.after = &rows->pins;
-    rows->bytes_max = bytes_max;
+    rows->cache = cache;
+    rows->next = cache->maps;
+    cache->maps = rows;
+    cache->map_count++;
     rows->evicted = evicted;
     rows->seed = seed;
     buckets_make(rows, BUCKETS_MIN);
@@ -272,6 +285,24 @@ static size_t pool_bytes(const struct txn__rows *rows, enum pool pool)
            (pool == POOL_MAIN ? rows->main_bytes : rows->slabs[pool].bytes);
 }
 
+/* Brings the cache's sums up to date with this map. */
+static void recount(struct txn__rows *rows)
+{
+    size_t bare_bytes = pool_bytes(rows, POOL_BARE), main_bytes = pool_bytes(rows, POOL_MAIN);
+    rows->cache->bare_bytes += bare_bytes - rows->counted[POOL_BARE];
+    rows->cache->main_bytes += main_bytes - rows->counted[POOL_MAIN];
+    rows->counted[POOL_BARE] = bare_bytes;
+    rows->counted[POOL_MAIN] = main_bytes;
+}
+
+/* Makes a row the last of its pool to be evicted. It must be on no list. */
+static void note_use(struct txn__rows *rows, struct row *row)
+{
+    BASE_ASSERT(!row->held); /* A held row needs the place of `used_at` for its links. */
+    row->used_at = ++rows->cache->uses;
+    TAILQ_INSERT_HEAD(&rows->uses[row->pool], row, use);
+}
+
 static void row_free(struct txn__rows *rows, struct row *row)
 {
     for (struct txn__version *version = row->newest, *older; version; version = older) {
@@ -290,6 +321,12 @@ void txn__rows_free(struct txn__rows *rows)
     for (size_t i = 0; i < rows->bucket_count; i++)
         if (rows->buckets[i].row)
             row_free(rows, rows->buckets[i].row);
+    recount(rows);
+    struct txn__rows **link = &rows->cache->maps;
+    while (*link != rows)
+        link = &(*link)->next;
+    *link = rows->next;
+    rows->cache->map_count--;
     base_buf_free(&rows->low);
     base_buf_free(&rows->high);
     free(rows->buckets);
@@ -310,6 +347,11 @@ static struct row *row_new(struct txn__rows *rows, struct base_bytes key, uint64
     return row;
 }
 
+static bool is_sparse(const struct txn__rows *rows)
+{
+    return rows->bucket_count > MAX(BUCKETS_KEPT, rows->count * BUCKETS_PER_ROW_MAX);
+}
+
 /* False: it is not applied, or pinned. */
 static bool evict_row(struct txn__rows *rows, struct row *row)
 {
@@ -320,6 +362,9 @@ static bool evict_row(struct txn__rows *rows, struct row *row)
     TAILQ_REMOVE(&rows->uses[row->pool], row, use);
     bucket_remove(rows, row);
     row_free(rows, row);
+    /* No limit counts empty buckets, and each map in turn may have had the whole cache. */
+    if (is_sparse(rows))
+        buckets_make(rows, rows->bucket_count / 2);
     return true;
 }
 
@@ -416,26 +461,80 @@ static void evict_pool(struct txn__rows *rows, enum pool pool, size_t bytes_max)
     }
 }
 
-/* Releases the rows that no scan needs, and evicts down to the byte limit. */
+/* Of the maps whose pool has more than `spared` bytes, the one with the row that was used longest
+ * ago. NULL: none of them has a row that may leave. */
+static struct txn__rows *oldest_map(const struct txn__row_cache *cache, enum pool pool,
+                                    size_t spared)
+{
+    struct txn__rows *oldest = NULL;
+    uint64_t used_at = UINT64_MAX;
+    for (struct txn__rows *map = cache->maps; map; map = map->next) {
+        const struct row *row = TAILQ_LAST(&map->uses[pool], use_list);
+        if (row && pool_bytes(map, pool) > spared && row->used_at < used_at) {
+            oldest = map;
+            used_at = row->used_at;
+        }
+    }
+    return oldest;
+}
+
+/* Evicts from a pool of all maps that share a cache with `rows`, down to `bytes_max` in all. */
+static void evict_shared(struct txn__rows *rows, enum pool pool, size_t bytes_max)
+{
+    struct txn__row_cache *cache = rows->cache;
+    const size_t *sum = pool == POOL_BARE ? &cache->bare_bytes : &cache->main_bytes;
+    while (*sum > bytes_max) {
+        size_t spared = bytes_max / EVEN_SHARE / cache->map_count;
+        struct txn__rows *map = oldest_map(cache, pool, spared);
+        if (!map)
+            return;
+        size_t bytes = pool_bytes(map, pool), step = MIN(*sum - bytes_max, EVICTED_BYTES_MAX);
+        evict_pool(map, pool, bytes - MIN(step, bytes - spared));
+        recount(map);
+        cache->displaced += map != rows;
+    }
+}
+
+/* POOL_MAIN gets what POOL_BARE leaves of a limit. */
+static size_t main_max(size_t bytes_max, size_t bare_bytes)
+{
+    return bytes_max - MIN(bare_bytes, bytes_max / BARE_SHARE);
+}
+
+/* Releases the rows that no scan needs, and evicts down to the byte limits. */
 static void evict(struct txn__rows *rows)
 {
-    size_t bare_max = rows->bytes_max / BARE_SHARE;
+    const struct txn__row_cache *cache = rows->cache;
     struct row *row = TAILQ_FIRST(&rows->pinned), *next;
     for (; row && row->newest->group <= evictable_group(rows); row = next) {
         next = TAILQ_NEXT(row, use);
         release(rows, row);
         TAILQ_REMOVE(&rows->pinned, row, use);
-        TAILQ_INSERT_HEAD(&rows->uses[row->pool], row, use);
+        note_use(rows, row);
     }
     evict_pool(rows, POOL_BULK, 0);
-    evict_pool(rows, POOL_BARE, bare_max);
-    evict_pool(rows, POOL_MAIN, rows->bytes_max - MIN(pool_bytes(rows, POOL_BARE), bare_max));
+    evict_pool(rows, POOL_BARE, cache->map_bytes_max / BARE_SHARE);
+    evict_pool(rows, POOL_MAIN, main_max(cache->map_bytes_max, pool_bytes(rows, POOL_BARE)));
+    recount(rows);
+    evict_shared(rows, POOL_BARE, cache->bytes_max / BARE_SHARE);
+    evict_shared(rows, POOL_MAIN, main_max(cache->bytes_max, cache->bare_bytes));
 }
 
-void txn__rows_limit(struct txn__rows *rows, size_t bytes_max)
+bool txn__rows_shrink(struct txn__rows *rows, size_t bytes)
 {
-    rows->bytes_max = bytes_max;
-    evict(rows);
+    size_t count = rows->count;
+    BASE_ASSERT(bytes > 0);
+    for (enum pool pool = POOL_BARE; pool <= POOL_MAIN; pool++)
+        evict_pool(rows, pool, pool_bytes(rows, pool) - MIN(bytes, pool_bytes(rows, pool)));
+    recount(rows);
+    return rows->count < count;
+}
+
+bool txn__rows_has_room(const struct txn__rows *rows, size_t bytes)
+{
+    const struct txn__row_cache *cache = rows->cache;
+    return txn__rows_bytes(rows) + bytes < cache->map_bytes_max &&
+           cache->bare_bytes + cache->main_bytes + bytes < cache->bytes_max;
 }
 
 void txn__rows_applied_all(struct txn__rows *rows)
@@ -469,7 +568,7 @@ bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t times
         return false;
     if (!row->held) {
         TAILQ_REMOVE(&rows->uses[row->pool], row, use);
-        TAILQ_INSERT_HEAD(&rows->uses[row->pool], row, use);
+        note_use(rows, row);
     }
     return true;
 }
@@ -485,7 +584,7 @@ void txn__rows_fill(struct txn__rows *rows, struct base_bytes key, uint64_t time
         version_new(rows, row, seen->timestamp, !seen->found, seen->value);
     version->applied = true;
     version->known_at = timestamp;
-    TAILQ_INSERT_HEAD(&rows->uses[POOL_MAIN], row, use);
+    note_use(rows, row);
     evict(rows);
 }
 
@@ -610,6 +709,12 @@ void txn__rows_check(const struct txn__rows *rows)
     }
     for (size_t pool = 0; pool < POOL_MAIN; pool++)
         BASE_ASSERT(bytes[pool] ? bytes[pool] < rows->slabs[pool].bytes : !pool_bytes(rows, pool));
-    BASE_ASSERT(!in_tree && unsorted == rows->unsorted_count);
+    BASE_ASSERT(!in_tree && unsorted == rows->unsorted_count && !is_sparse(rows));
+    size_t bare_sum = 0, main_sum = 0;
+    for (const struct txn__rows *map = rows->cache->maps; map; map = map->next) {
+        bare_sum += map->counted[POOL_BARE];
+        main_sum += map->counted[POOL_MAIN];
+    }
+    BASE_ASSERT(bare_sum == rows->cache->bare_bytes && main_sum == rows->cache->main_bytes);
     BASE_ASSERT(bytes[POOL_MAIN] == rows->main_bytes && unapplied_bytes == rows->unapplied_bytes);
 }

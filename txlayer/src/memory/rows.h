@@ -13,7 +13,10 @@
  * In a spread database other shards wrote a key before this one gained it. So 1 and 4 hold only
  * for versions that were written or filled in `since` then. The others are *stale*.
  *
- * Pure: no waits. Values handed out are borrowed until the next call that changes the map. */
+ * All maps of a server share one row cache, so a call on one map may evict rows of another.
+ *
+ * Pure: no waits. Values handed out are borrowed until the next call that changes any map of the
+ * cache. */
 #ifndef TXLAYER_ROWS_H
 #define TXLAYER_ROWS_H
 
@@ -28,24 +31,41 @@ struct txn__seen {
     struct base_bytes value;
 };
 
+/* The memory that several maps share. When it is full, the rows that were used longest ago leave,
+ * whichever map has them. So a lone busy map gets nearly all of it, and an idle one gives it back.
+ * Only an eighth is divided evenly, so that a busy map cannot empty a quiet one.
+ * Set the two limits, and zero the rest. It must outlive its maps. */
+struct txn__row_cache {
+    size_t bytes_max;     /* All maps together evict down to this. */
+    size_t map_bytes_max; /* Each map evicts down to this. */
+    uint64_t displaced;   /* So many times, a map has evicted rows of another. */
+    /* The rest is private. */
+    struct txn__rows *maps;
+    size_t map_count;
+    size_t bare_bytes, main_bytes; /* These are sums over the maps' pools. */
+    uint64_t uses;                 /* It counts the uses of rows, and so orders them across maps. */
+};
+
 /* `evicted`: versions at or below this timestamp may be in the table alone. `seed` is random, so
  * that no choice of keys makes finding them slow. */
-struct txn__rows *txn__rows_new(size_t bytes_max, uint64_t evicted, uint64_t seed);
+struct txn__rows *txn__rows_new(struct txn__row_cache *cache, uint64_t evicted, uint64_t seed);
 void txn__rows_free(struct txn__rows *rows);
-/* Changes the byte limit, and evicts down to it. */
-void txn__rows_limit(struct txn__rows *rows, size_t bytes_max);
+/* Evicts about `bytes`, so that a large map can be freed in steps. False: no row could leave. */
+bool txn__rows_shrink(struct txn__rows *rows, size_t bytes);
+/* Whether the map can take so many bytes more, and evict nothing. */
+bool txn__rows_has_room(const struct txn__rows *rows, size_t bytes);
 
 /* Prepares for a call with this key. Do it for several keys, so that their cache misses overlap. */
 void txn__rows_prefetch(const struct txn__rows *rows, struct base_bytes key);
 /* Adds a decided write, newer than every version of its key. Copies. The returned version is valid
  * until it is applied. A row that a `bulk` write brings is not cached and evicts no other row.
- * Rows that come without a value share an eighth of the byte limit. */
+ * Rows that come without a value share an eighth of each byte limit. */
 struct txn__version *txn__rows_put(struct txn__rows *rows, struct base_bytes key,
                                    uint64_t timestamp, bool is_delete, struct base_bytes value,
                                    bool bulk);
 /* The version is in the table now. Call txn__rows_applied_all after a group of these. */
 void txn__rows_applied(struct txn__rows *rows, struct txn__version *version);
-/* Ends a group of applied versions, and evicts down to the byte limit. */
+/* Ends a group of applied versions, and evicts down to the byte limits. */
 void txn__rows_applied_all(struct txn__rows *rows);
 /* False: memory does not know the key at this timestamp; ask the table. */
 bool txn__rows_get(struct txn__rows *rows, struct base_bytes key, uint64_t timestamp,

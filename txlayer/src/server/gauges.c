@@ -22,6 +22,7 @@ void txn__shard_gauges(struct ch_env *env, void *self)
         ->value = (int64_t)txn__unapplied_max(env);
     ch_gauge(env, "strata_txlayer_cache_bytes", labels, "Memory that the row cache uses")->value =
         lead ? (int64_t)txn__rows_bytes(lead->rows) : 0;
-    ch_gauge(env, "strata_txlayer_cache_limit_bytes", labels, "Capacity of the row cache")->value =
-        (int64_t)shard->server->budgets.cache;
+    ch_gauge(env, "strata_txlayer_cache_limit_bytes", labels,
+             "Most that one shard may use of the row cache, which a server's shards share")
+        ->value = (int64_t)shard->server->row_cache.map_bytes_max;
 }

@@ -14,6 +14,7 @@
 #include "server.h"
 
 enum { AHEAD_S_MAX = 120 };
+enum { FREED_BYTES_MAX = 4 << 20, FREEING_STEP_BYTES = 64 << 10 };
 
 /* Not ch_now, which stands still while an emulator is paused: timestamps would stay behind. */
 static int64_t running_ns(struct ch_env *env)
@@ -74,7 +75,7 @@ struct txn__lead *txn__lead_new(struct txn__shard *shard)
     lead->conflict =
         txn__conflict_new(shard->server->budgets.conflict,
                           lead->follower ? shard->written_timestamp : shard->forgotten_timestamp);
-    lead->rows = txn__rows_new(shard->server->budgets.cache, shard->written_timestamp, seed);
+    lead->rows = txn__rows_new(&shard->server->row_cache, shard->written_timestamp, seed);
     lead->gaps = txn__gaps_new(
         ch_sim_threshold(lead->env, "txlayer bytes of gaps", 4096, TXN__GAP_BYTES_MAX));
     lead->bulk = txn__bulk_limits(lead->env);
@@ -220,6 +221,30 @@ void txn__lead_ref(struct txn__lead *lead)
     lead->refs++;
 }
 
+static void run_freeing(void *arg)
+{
+    CH_FIBER_ENTRY();
+    struct txn__rows *rows = arg;
+    while (txn__rows_shrink(rows, FREEING_STEP_BYTES))
+        ch_yield_if_long();
+    txn__rows_free(rows);
+}
+
+/* Freeing millions of rows at once would hold up the server's other shards, and this shard's next
+ * term. The rows count against the cache until they are gone. */
+static void rows_give_back(struct txn__lead *lead)
+{
+    struct txn__rows *rows = lead->rows;
+    bool is_large =
+        txn__rows_bytes(rows) >
+        ch_sim_threshold(lead->env, "txlayer bytes of rows freed at once", 256, FREED_BYTES_MAX);
+    if (is_large && base_status_drop(ch_gate_spawn(&lead->shard->server->gate, "txn freeing rows",
+                                                   run_freeing, rows)) == BASE_OK)
+        ch_sim_probe(lead->env, "txlayer rows freed in steps");
+    else
+        txn__rows_free(rows);
+}
+
 void txn__lead_unref(struct txn__lead *lead)
 {
     struct txn__flight *flight;
@@ -235,7 +260,7 @@ void txn__lead_unref(struct txn__lead *lead)
     txn__locks_free(lead->locks);
     txn__ids_free(lead->flying);
     txn__conflict_free(lead->conflict);
-    txn__rows_free(lead->rows);
+    rows_give_back(lead);
     txn__gaps_free(lead->gaps);
     txn__horizons_free(lead);
     txn__changes_free(&lead->changes);

@@ -18,7 +18,7 @@
  * - Gaps take 8 MiB, and the conflict index 128 MiB. Beyond 32 MiB of locks, reads are not
  *   locked.
  * - A page of a scan ends at 4,000 rows, 1 MiB, 16,000 rows examined, or a quarter of its time.
- *   A server's cached pages take 16 MiB. */
+ * - budgets.c sizes the caches of rows and pages, which all shards of a server share. */
 #ifndef TXLAYER_LEAD_H
 #define TXLAYER_LEAD_H
 
@@ -41,7 +41,6 @@ enum {
     TXN__QUEUE_RETRY_MS = 500,           /* for a commit that finds the queue full */
     TXN__UNAPPLIED_BYTES_MAX = 64 << 20, /* beyond, commits wait in the queue */
     TXN__GAP_BYTES_MAX = 8 << 20,
-    TXN__PAGES_BYTES_MAX = 16 << 20, /* cached pages of scans, for all shards of a server */
     TXN__LOCK_BYTES_MAX = 32 << 20,
     TXN__LOOK_ROWS = 256,   /* rows between two checks of how long the fiber has run */
     TXN__CONFIRM_MS = 1000, /* to find out whether this member still leads */

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 
 #include "chassis/log.h"
-#include "chassis/memory.h"
-#include "chassis/sim.h"
 #include "chassis/startup.h"
 #include "chassis/usage.h"
 #include "old_log.h"
@@ -25,10 +23,9 @@ static const struct ch_config_key keys[] = {
       1, TXN_PLAN_SHARDS_MAX },
     CH_CONFIG(txn__config, retention, "retention", CH_CONFIG_DURATION, "3600s",
               "how far into the past reads may go, unless a database keeps its versions longer"),
-    CH_CONFIG_AUTO(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "auto",
-                   "row cache of each member of a shard; more than four members of a server divide "
-                   "four times as much",
-                   64, 64, 512),
+    CH_CONFIG(txn__config, cache_bytes, "cache-bytes", CH_CONFIG_SIZE, "auto",
+              "row cache of each member of a shard; all members of a server share four times as "
+              "much; auto: one member may use all that they share"),
     CH_CONFIG_AUTO(txn__config, conflict_bytes, "conflict-bytes", CH_CONFIG_SIZE, "auto",
                    "memory for conflict checks in each member of a shard; when it is full, long "
                    "transactions may abort",
@@ -87,6 +84,7 @@ static CH_WAITS void stop(void *self)
     struct txn__server *server = self;
     ch_gate_stop(&server->gate);
     txn__shards_close(server);
+    BASE_ASSERT(!server->row_cache.maps); /* Each of them points into the server. */
     txn__pages_free(server->pages);
     txn__plans_close(&server->plans);
     if (server->recovered)
@@ -147,11 +145,7 @@ static CH_WAITS struct base_status start(const struct ch_service_start *how, voi
         &(struct txn_client_options){
             how->naming, base_arena_printf(&server->arena, "/%s/txserver", how->common->cell) });
     server->holds.naming = how->naming;
-    server->pages =
-        txn__pages_new(ch_sim_threshold(how->env, "txlayer bytes of cached pages", 64 << 10,
-                                        ch_memory_share(how->env, 64, TXN__PAGES_BYTES_MAX)),
-                       ch_random(how->env));
-    txn__budgets_share(server);
+    txn__budgets_open(server);
     status = open_shards(server, how);
     if (base_failed(status)) {
         stop(server);

@@ -12,7 +12,7 @@
 
 /* The bytes that each member may use (budgets.c). */
 struct txn__budgets {
-    size_t cache, conflict, kept;
+    size_t conflict, kept;
 };
 
 struct txn__server {
@@ -28,6 +28,7 @@ struct txn__server {
     struct txn_client *client;
     struct txn__holds holds;
     struct txn__pages *pages;
+    struct txn__row_cache row_cache;
     struct txn__budgets budgets;
     struct con_tasks tasks;
     struct txn__plans plans;
@@ -58,7 +59,9 @@ struct base_status txn__first_shards_find(
 bool txn__first_shards_agree(const struct txn__server *server, const char *target);
 
 /* ---- budgets.c ---- */
-/* Divides the server's memory among its members. Call it every few seconds. */
+/* Makes the caches of rows and pages, and the first division of the budgets. */
+void txn__budgets_open(struct txn__server *server);
+/* Divides the budgets among the server's members. Call it every few seconds. */
 void txn__budgets_share(struct txn__server *server);
 
 /* ---- placer.c ---- */

@@ -36,11 +36,12 @@ enum {
 /* The configuration of a txserver. */
 struct txn__config {
     char *tablet, *instance;
-    int64_t shards;                       /* -1: auto. The server has the number in force */
-    ch_time retention;                    /* of old versions */
-    uint64_t cache_bytes, conflict_bytes; /* of one shard */
-    uint64_t log_bytes;                   /* that make a snapshot due */
-    uint64_t behind_bytes;                /* that a zone may lack before it has to copy */
+    int64_t shards;          /* -1: auto. The server has the number in force */
+    ch_time retention;       /* of old versions */
+    int64_t cache_bytes;     /* of one shard; -1: auto */
+    uint64_t conflict_bytes; /* of one shard */
+    uint64_t log_bytes;      /* that make a snapshot due */
+    uint64_t behind_bytes;   /* that a zone may lack before it has to copy */
     ch_time sweep_every, sweep_behind;
     int64_t spread_commits; /* a second, beyond which a database is spread; 0: none; -1: auto */
     ch_time spread_every;

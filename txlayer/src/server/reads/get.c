@@ -71,7 +71,7 @@ static bool is_worth_caching(const struct txn__lead *lead, const struct txn__get
     if (is_bulk(get))
         return false;
     return keys < LARGE_KEYS_MIN || keys * len < LARGE_BYTES_MIN ||
-           txn__rows_bytes(lead->rows) + 2 * len < lead->shard->server->budgets.cache ||
+           txn__rows_has_room(lead->rows, 2 * len) ||
            ch_random_below(lead->env, LARGE_EVICTS_ONE_IN) == 0;
 }
 
@@ -105,6 +105,8 @@ static void run_trip(void *arg)
                       trip->small_bytes, bulk, trip->deadline, trip->arena, seen, &got);
     if (base_failed(trip->status) || trip->lead->closed)
         return;
+    const struct txn__row_cache *cache = &trip->lead->shard->server->row_cache;
+    uint64_t displaced = cache->displaced;
     for (size_t i = 0, k = 0; i < trip->count; i++) {
         struct missing *missing = &trip->missing[i];
         while (!base_bytes_eq(keys[k], missing->key))
@@ -118,6 +120,8 @@ static void run_trip(void *arg)
         if (is_worth_caching(trip->lead, missing->get, seen[k].value.len))
             txn__rows_fill(trip->lead->rows, keys[k], timestamp, &seen[k]);
     }
+    if (cache->displaced > displaced)
+        ch_sim_probe(trip->lead->env, "txlayer rows of another shard evicted");
 }
 
 /* Counts a trip's values for its gets, or gives them its failure. */
