@@ -15,6 +15,7 @@ struct base_status qry_stored_decode(const struct txn_value *value, struct qry_s
     if (!base_take_bytes(&in, 1, &format) || format.data[0] != FORMAT ||
         !base_take_varint(&in, &out->created))
         return base_status_make(BASE_DATA_LOSS, "an entity's row does not begin as one");
+    out->row = value->value;
     out->field = in;
     if (!base_take_lenbytes(&in, &out->entity) || in.len > 0)
         return base_status_make(BASE_DATA_LOSS, "an entity's row is cut");

@@ -20,6 +20,7 @@ struct qry_stored {
         created; /* version of a missing one: of its deletion when that is known, else 0 */
     struct base_bytes entity; /* serialized */
     struct base_bytes field;  /* the same with its length in front */
+    struct base_bytes row;    /* the whole value */
 };
 /* DATA_LOSS: the row has another format. Borrows from `value`. */
 struct base_status qry_stored_decode(const struct txn_value *value,

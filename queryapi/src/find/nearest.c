@@ -113,39 +113,30 @@ static void keep(struct search *s, struct candidate candidate, uint64_t version,
 
 /* ---- entities ---- */
 
-/* Sets the cost from s->numbers, and returns the distance. */
-static double measure(const struct search *s, struct candidate *candidate)
+/* Puts the entity's vector into s->numbers, mostly without decoding the entity. */
+static struct base_status take_numbers(struct search *s, const struct qry_stored *stored,
+                                       struct base_arena *arena, bool *has_vector)
 {
-    double distance =
-        qry_vector_distance(s->in->distance_measure, s->numbers, s->wanted, s->dimensions);
-    candidate->cost = qry_vector_cost(s->in->distance_measure, distance);
-    return distance;
-}
-
-/* Rules most entities out without decoding them. */
-static bool may_win(const struct search *s, const struct qry_stored *stored,
-                    struct candidate candidate)
-{
-    enum qry_peek peek = qry_vector_peek(stored->entity, &s->vector, s->numbers, s->dimensions);
-    if (peek != QRY_PEEK_FOUND)
-        return peek == QRY_PEEK_UNSURE;
-    (void)measure(s, &candidate);
-    return is_among_best(s, candidate);
-}
-
-static struct base_status consider(struct search *s, const struct qry_stored *stored,
-                                   struct base_bytes rank, struct base_arena *arena)
-{
-    struct candidate candidate = { .rank = rank };
     qry_entity *entity;
-    if (!may_win(s, stored, candidate))
+    enum qry_peek peek = qry_vector_peek(stored->entity, &s->vector, s->numbers, s->dimensions);
+    *has_vector = peek == QRY_PEEK_FOUND;
+    if (peek != QRY_PEEK_UNSURE)
         return BASE_STATUS_OK;
     BASE_TRY(qry_stored_entity(stored, arena, &entity));
-    if (!qry_vector_of(qry_path_get(&s->vector, entity), s->numbers, s->dimensions))
+    *has_vector = qry_vector_of(qry_path_get(&s->vector, entity), s->numbers, s->dimensions);
+    return BASE_STATUS_OK;
+}
+
+/* Makes the row of the entity as it is returned. */
+static struct base_status result_row(const struct search *s, const struct qry_stored *stored,
+                                     double distance, struct base_arena *arena,
+                                     struct base_bytes *row)
+{
+    qry_entity *entity;
+    *row = stored->row;
+    if (!s->mask && s->distance.count == 0)
         return BASE_STATUS_OK;
-    double distance = measure(s, &candidate);
-    if (!is_among_best(s, candidate))
-        return BASE_STATUS_OK;
+    BASE_TRY(qry_stored_entity(stored, arena, &entity));
     if (s->mask)
         BASE_TRY(qry_mask_select(s->mask, entity, arena, &entity));
     if (s->distance.count > 0) {
@@ -155,7 +146,25 @@ static struct base_status consider(struct search *s, const struct qry_stored *st
         qry_path_set(&s->distance, entity, shown, &growth);
         qry_growth_end(&growth);
     }
-    keep(s, candidate, stored->version, qry_stored_encode(stored->created, entity, arena), arena);
+    *row = qry_stored_encode(stored->created, entity, arena);
+    return BASE_STATUS_OK;
+}
+
+static struct base_status consider(struct search *s, const struct qry_stored *stored,
+                                   struct base_bytes rank, struct base_arena *arena)
+{
+    qry_measure measure = s->in->distance_measure;
+    struct base_bytes row;
+    bool has_vector;
+    BASE_TRY(take_numbers(s, stored, arena, &has_vector));
+    if (!has_vector)
+        return BASE_STATUS_OK;
+    double distance = qry_vector_distance(measure, s->numbers, s->wanted, s->dimensions);
+    const struct candidate candidate = { .cost = qry_vector_cost(measure, distance), .rank = rank };
+    if (!is_among_best(s, candidate))
+        return BASE_STATUS_OK;
+    BASE_TRY(result_row(s, stored, distance, arena, &row));
+    keep(s, candidate, stored->version, row, arena);
     if (s->bytes > RESULTS_BYTES_MAX)
         return BAD("The results of find_nearest have more than %d MiB: lower its limit, or use a "
                    "property mask.",

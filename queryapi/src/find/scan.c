@@ -21,6 +21,7 @@ enum {
     COUNT_PAGE_FIRST = 1000,
     JOIN_PAGE_MAX = 1000,
     CHECKED_BULK_MIN = 500,
+    CHECKED_GROWTH = 4,
     GUIDE_GROWTH = 8,     /* of a page whose rows have named the keys of another stream */
     JOIN_ROWS_MAX = 4000, /* that all streams of a join hold, unless these are very many */
     LOOK_ROWS = 64,       /* of a page that is fetched for walk->look_pages */
@@ -149,7 +150,7 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
                              .limit = stream->page,
                              .group = group_of(walk, stream),
                              .distinct = stream->distinct.rule };
-    scan.no_timestamps = walk->takes_plain;
+    scan.no_timestamps = true;
     if (scan.bulk && walk->takes_plain && !walk->maker.self && !stream->ties.plan)
         scan.limit *= PLAIN_PAGE_FACTOR;
     scan.start = qry_key_join(arena, stream->prefix, plan->lower, false);
@@ -170,11 +171,17 @@ static struct txn_scan range_left(const struct qry_walk *walk, struct qry_stream
 
 /* A check may reject most rows, so that the results need many more than their number. Larger pages
  * would give a transaction more conflicts, and take a page maker's work. */
+static bool grows_past_results(const struct qry_walk *walk)
+{
+    const struct qry_plan *plan = walk->plan;
+    return plan->checked && plan->scan_count == 1 && !plan->query->distinct && !walk->maker.self &&
+           !walk->fetched_max && !qry_read_is_recorded(walk->read);
+}
+
 static size_t page_max(const struct qry_walk *walk)
 {
     size_t scans = walk->plan->scan_count;
-    if (scans == 1 && walk->plan->checked && !walk->plan->query->distinct && !walk->maker.self &&
-        !walk->fetched_max && !qry_read_is_recorded(walk->read))
+    if (grows_past_results(walk))
         return MAX(walk->page, qry_page_rows(walk->request->server, PAGE_MAX) /
                                    walk->plan->query->conjunction_count);
     if (scans == 1)
@@ -313,7 +320,7 @@ static void choose_page(const struct qry_walk *walk, struct qry_stream *stream)
     if (stream->by_key.has_guided && !qry_read_is_recorded(walk->read))
         stream->page = MIN(stream->page * GUIDE_GROWTH, most);
     else if (used * QRY_FEW >= stream->count)
-        stream->page = stream->page * 2 < most ? stream->page * 2 : most;
+        stream->page = MIN(stream->page * (grows_past_results(walk) ? CHECKED_GROWTH : 2), most);
     else if (stream->page > QRY_PAGE_MIN)
         stream->page = stream->page / 4 > QRY_PAGE_MIN ? stream->page / 4 : QRY_PAGE_MIN;
 }

@@ -55,10 +55,12 @@ static void to_group(const struct qry_plan *plan, bool past, struct qry_edge *ed
     edge->after = plan->reverse;
     if (past == plan->reverse)
         return;
-    struct base_buf end = { 0 };
-    BASE_ASSERT(base_prefix_end(base_buf_bytes(&edge->suffix), &end)); /* no value is all FF */
-    base_buf_set(&edge->suffix, base_buf_bytes(&end));
-    base_buf_free(&end);
+    /* This is base_prefix_end in place, because a check may come here for every row. */
+    struct base_buf *end = &edge->suffix;
+    while (end->len > 0 && end->data[end->len - 1] == 0xff)
+        end->len--;
+    BASE_ASSERT(end->len > 0); /* no value is all FF */
+    end->data[end->len - 1]++;
 }
 
 static void put_path(const struct qry_plan *plan, struct base_bytes path, bool after,
@@ -176,13 +178,20 @@ bool qry_row_check(const struct qry_plan *plan, struct base_bytes suffix, bool *
         struct base_bytes rest = suffix;
         if (component->fixed)
             continue;
-        base_buf_clear(&plain);
-        good = qry_take_value(&suffix, component->stored_descending, &plain);
-        *satisfies = !component->range || qry_range_has(component->range, base_buf_bytes(&plain));
-        if (good && *satisfies)
-            base_buf_put(&edge->suffix, rest.data, rest.len - suffix.len);
-        else if (good)
-            skip_value(plan, i, base_buf_bytes(&plain), edge);
+        good = qry_skip_value(&suffix, component->stored_descending);
+        if (!good)
+            break;
+        struct base_bytes stored = base_bytes(rest.data, rest.len - suffix.len), value = stored;
+        if (component->range && component->stored_descending) {
+            base_buf_clear(&plain);
+            qry_put_flipped(&plain, stored);
+            value = base_buf_bytes(&plain);
+        }
+        *satisfies = !component->range || qry_range_has(component->range, value);
+        if (*satisfies)
+            base_buf_put_bytes(&edge->suffix, stored);
+        else
+            skip_value(plan, i, value, edge);
     }
     base_buf_free(&plain);
     if (good && *satisfies && plan->key_range)
