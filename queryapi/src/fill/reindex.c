@@ -1,5 +1,6 @@
 /* reindex.c: the second pass of a fill, which replaces copied index rows of foreign keys,
- * and deletes those of vector indexes that the cluster cannot have yet (queryapi/fill.h, invariant 7).
+ * and deletes those of vector indexes that the cluster cannot have yet (queryapi/fill.h,
+ * invariant 7).
  *
  * The first pass cannot do that. A row cannot be converted by itself, because its value names its
  * neighbours in the entity's array. And an entity's rows follow from the index definitions, which

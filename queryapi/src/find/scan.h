@@ -6,7 +6,7 @@
 #include "query/position.h"
 #include "request/reads.h"
 
-/* Gives a walk its pages in place of the txlayer (sorter.h, code_cache.h), unless `self` is NULL. */
+/* Gives a walk its pages in place of the txlayer (sorter.h, code_cache.h), if `self` is set. */
 struct qry_page_maker {
     struct base_status (*make)(void *self, const struct txn_scan *scan, struct base_arena *arena,
                                struct txn_page *page) CH_WAITS_SLOT;

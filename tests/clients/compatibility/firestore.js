@@ -66,8 +66,16 @@ row(['Field.index_config', of('Field.IndexConfig', 'indexes uses_ancestor_config
   const { response } = await operate('UpdateField', { field: { name, index_config: { indexes: [{ fields: [by('text')] }] } } });
   same(response.index_config.indexes, [{ fields: [{ ...by('text') }], state: 'READY' }]);
 });
-row(['FirestoreIndex.IndexField.vector_config', of('FirestoreIndex.IndexField.VectorConfig', 'dimension flat'), of('FirestoreIndex', 'multikey shard_count search_index_options'),
-  of('FirestoreIndex.SearchIndexOptions', 'text_language text_language_override_field_path')].join(' '), 'Only stored. They cannot change a result: a search for vectors needs no index, and the others are hints or belong to MongoDB\'s API.', async () => {
+row(['FirestoreIndex.IndexField.vector_config', of('FirestoreIndex.IndexField.VectorConfig', 'dimension flat')].join(' '),
+  'An index has at most one such field, with 1 to 2,048 dimensions. It is always flat.', async () => {
+    const vector = (field_path, dimension) => ({ field_path, vector_config: { dimension, flat: {} } });
+    const request = index([by('a'), vector('w', 2048)]), { response } = await operate('CreateIndex', request);
+    same(response.fields, request.index.fields);
+    await refused('INVALID_ARGUMENT', 'dimension of 1 to 2048', 'FirestoreAdmin.CreateIndex', index([vector('w', 2049)]));
+    await refused('INVALID_ARGUMENT', 'only one field', 'FirestoreAdmin.CreateIndex', index([vector('w', 2), vector('x', 2)]));
+  });
+row([of('FirestoreIndex', 'multikey shard_count search_index_options'),
+  of('FirestoreIndex.SearchIndexOptions', 'text_language text_language_override_field_path')].join(' '), 'Only stored. They cannot change a result, because they are hints or belong to MongoDB\'s API.', async () => {
   const request = index([{ field_path: 'v', vector_config: { dimension: 3, flat: {} } }],
     { multikey: true, shard_count: 2, search_index_options: { text_language: 'en', text_language_override_field_path: 'l' } });
   const { response } = await operate('CreateIndex', request);

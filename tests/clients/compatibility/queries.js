@@ -99,12 +99,12 @@ row('QueryResultBatch.snapshot_version QueryResultBatch.read_time', 'Each batch 
 section('Nearest vectors');
 const nearest = more => ({ find_nearest: { vector_property: { name: 'v' }, query_vector: list(dbl(1), dbl(0)), distance_measure: 'EUCLIDEAN', limit: { value: 2 }, ...more } });
 const vectors = () => commit([[1, 0], [0, 1], [3, 0]].map(([x, y], i) => upsert(key('Vector', 'abc'[i]), { v: { array_value: { values: [dbl(x), dbl(y)] } } })));
-row('Query.find_nearest FindNearest.vector_property FindNearest.query_vector FindNearest.distance_measure FindNearest.limit', 'An exact search that compares every matching entity, without an index. A vector is an array of numbers.', async () => {
+row('Query.find_nearest FindNearest.vector_property FindNearest.query_vector FindNearest.distance_measure FindNearest.limit', 'An exact search, which [a vector index](../guide/datastore.md#nearest-vectors) makes faster. A vector is an array of numbers.', async () => {
   await vectors();
   const by = distance_measure => names({ kind: kind('Vector'), ...nearest({ distance_measure }) });
   assert.deepStrictEqual([await by('EUCLIDEAN'), await by('COSINE'), await by('DOT_PRODUCT')], ['a b', 'a c', 'c a']);
   await refused('INVALID_ARGUMENT', 'needs a distance_measure', 'RunQuery', { query: { kind: K, ...nearest({ distance_measure: 0 }) } });
-}, 'needs a vector index');
+}, 'refuses a search without its index');
 row('FindNearest.distance_result_property FindNearest.distance_threshold', 'The threshold is a maximum, or a minimum for `DOT_PRODUCT`.', async () => {
   await vectors();
   const reply = await run({ kind: kind('Vector'), ...nearest({ distance_result_property: 'far', distance_threshold: { value: 1 } }) });

@@ -228,7 +228,9 @@ BED_TEST(indexes_of_any_database)
     HAS("__name__");
     bed_call(t, RUN_QUERY, SORTED);
     ask(t, "POST", INDEXES("A"), "", plain, 409);
-    text = ask(t, "POST", INDEXES("B"), "", vector, 200);
+    ask(t, "POST", INDEXES("B"), "", vector, 200);
+    CALL(qry_operation_wait, "{'name':'" OTHER "/operations/create-index-2'}");
+    text = ask(t, "GET", OTHER "/operations/create-index-2", "", "", 200);
     HAS("\"done\":true");
     ask(t, "POST", INDEXES("B"), "", vector, 409);
     ask(t, "POST", INDEXES("B"), "", INDEX(BY("__name__", "DESC")), 200);

@@ -261,8 +261,8 @@ static CH_WAITS bool take_alike(struct page *page, struct tab_cursor *cursor, st
     return true;
 }
 
-/* Takes the cursor's row like take_row. *prefix is set to the prefix of the rows that the page is to
- * pass over behind it, in the reader's memory. It is empty if there are none. */
+/* Takes the cursor's row like take_row. *prefix is set to the prefix of the rows that the page is
+ * to pass over behind it, in the reader's memory. It is empty if there are none. */
 static CH_WAITS bool take_first(struct page *page, struct tab_cursor *cursor,
                                 struct base_bytes *prefix)
 {
@@ -279,8 +279,8 @@ static CH_WAITS bool take_first(struct page *page, struct tab_cursor *cursor,
     return true;
 }
 
-/* These read a span of the cursor's tablet. They return where its rest begins or ends, in the page's
- * arena. Empty: no row is left, or the cursor has failed. */
+/* These read a span of the cursor's tablet. They return where its rest begins or ends, in the
+ * page's arena. Empty: no row is left, or the cursor has failed. */
 static CH_WAITS struct base_bytes read_up(struct page *page, struct tab_cursor *cursor,
                                           struct tab_span span)
 {

@@ -152,7 +152,8 @@ SHAPE(skewed_values_with_their_index, SKEWED, INDEX("A", UP("a") UP("b")), .requ
 /* A fortieth has each `shop`, and `block` has a value for each fifty. Scans would need a request
  * for each match of the sparse filter, for each distinct value, or for each 300 rejected rows. */
 SHAPE(sparse_matches, PUT(A("$(i)"), NUMBER("shop", "$(i%40)") NUMBER("half", "$(i%2)")
-                                     NUMBER("all", "1") NUMBER("block", "$(i/50)") NUMBER("v", "$(i)")),
+                                     NUMBER("all", "1") NUMBER("block", "$(i/50)")
+                                     NUMBER("v", "$(i)")),
       .indexes = INDEX("A", UP("shop") UP("v")) INDEX("A", UP("half") UP("v"))
                  INDEX("A", UP("v") UP("shop")), .requests = {
     { WHERE("shop = 0 AND half = 0 AND all = 1"), "$(a) .. $(z-39) ($(n/40))", PAGED },
