@@ -169,6 +169,21 @@ struct base_status cli_index_read(struct cli *cli, const char *path, struct qry_
     return status;
 }
 
+/* Returns the list's indexes with a vector, or those without, and counts them. */
+static ProtobufCBinaryData yaml_of(const struct qry_index_list *list, bool vectors, size_t *count)
+{
+    struct qry_index *chosen = BASE_NEW_ARRAY(list->arena, struct qry_index, list->count);
+    struct base_buf yaml = { 0 };
+
+    *count = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if ((list->indexes[i].vector.dimension > 0) == vectors)
+            chosen[(*count)++] = list->indexes[i];
+    if (*count > 0)
+        qry_indexes_put_yaml(&yaml, chosen, *count);
+    return ch_data_of(base_buf_keep(list->arena, &yaml));
+}
+
 /* The server gets the indexes in the plainest YAML, which every version of it reads. */
 struct base_status cli_index_load(struct cli_db *db, const char *path,
                                   Strata__Queryapi__V1__LoadReply **reply)
@@ -176,19 +191,21 @@ struct base_status cli_index_load(struct cli_db *db, const char *path,
     Strata__Queryapi__V1__LoadRequest request = STRATA__QUERYAPI__V1__LOAD_REQUEST__INIT;
     const char *shown = cli_one_line(&db->cli->arena, base_bytes_str(path));
     struct qry_index_list list;
-    struct base_buf yaml = { 0 };
+    size_t plain, vectors;
 
     BASE_TRY(cli_index_read(db->cli, path, &list));
     for (size_t i = 0; i < list.note_count; i++)
         fprintf(stderr, "%s: line %zu: %s\n", shown, list.notes[i].line, list.notes[i].text);
-    qry_indexes_put_yaml(&yaml, list.indexes, list.count);
     request.project_id = ch_data_str(db->project);
     request.database_id = ch_data_str(db->database);
-    request.yaml = ch_data_of(base_buf_bytes(&yaml));
-    struct base_status status = cli_db_call(db, INDEXES(LOAD), &request, reply);
-
-    base_buf_free(&yaml);
-    return status;
+    request.yaml = yaml_of(&list, false, &plain);
+    request.vector_yaml = yaml_of(&list, true, &vectors);
+    BASE_TRY(cli_db_call(db, INDEXES(LOAD), &request, reply));
+    if ((*reply)->n_added + (*reply)->n_present < plain + vectors)
+        fprintf(stderr,
+                "%s: skipped the vector indexes: load the file again after strata upgrade finish\n",
+                shown);
+    return BASE_STATUS_OK;
 }
 
 static CH_WAITS struct base_status load(struct cli_db *db, const char *path)

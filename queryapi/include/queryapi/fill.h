@@ -15,8 +15,8 @@
  *    come before it, so a run that ends early leaves work that the next run finishes.
  * 7. The index rows fit the entities when the database goes live. Copied rows do not fit if a key
  *    of another database names the destination, or if the cluster is below the feature level of
- *    such keys' rows or of a vector index. A second pass over the source's entities then replaces
- *    or deletes those rows. */
+ *    such keys' rows or of a vector index. A second pass over the source then replaces or
+ *    deletes those rows. */
 #ifndef QUERYAPI_FILL_H
 #define QUERYAPI_FILL_H
 
@@ -41,7 +41,7 @@ struct qry_fill {
     bool open, met_clients;
     struct txn_write *last; /* for the last commit */
     size_t last_count;
-    struct txn_write *left_out; /* definitions of vector indexes, by invariant 7 */
+    uint64_t *left_out; /* the ids of vector indexes, by invariant 7 */
     size_t left_out_count;
     struct txn_key *probes; /* invariant 5 */
     size_t probe_count;
@@ -58,8 +58,8 @@ struct base_status qry_fill_page_check(const struct qry_page *page) BASE_MUST_CH
 /* A sink for pages of struct txn_row, each in the order of keys. It commits the pages of a series
  * in their order. NOT_FOUND: the run is fenced. */
 struct base_status qry_fill_page(void *fill, struct qry_page *page) CH_WAITS BASE_MUST_CHECK;
-/* Call it after the last page. If it sets *needed, give qry_fill_reindex_page at least all pages
- * that have entities, in any order, before finishing (invariant 7). */
+/* Call it after the last page. If it sets *needed, give qry_fill_reindex_page all pages, in any
+ * order, before finishing (invariant 7). A clone needs to give only those that have entities. */
 struct base_status qry_fill_end_pages(struct qry_fill *fill, bool *needed) CH_WAITS BASE_MUST_CHECK;
 /* A sink like qry_fill_page. Its pages do not count as progress. */
 struct base_status qry_fill_reindex_page(void *fill,

@@ -220,7 +220,12 @@ struct base_status qry_indexes_load(struct qry_request *request, void *message, 
     struct qry_index *wanted;
     size_t count;
     *reply = CH_MESSAGE(request->arena, load_reply, strata__queryapi__v1__load_reply);
-    BASE_TRY(qry_index_parse_yaml(ch_bytes_of(in->yaml), request->arena, &wanted, &count));
+    struct base_buf yaml = { 0 };
+    base_buf_put_bytes(&yaml, ch_bytes_of(in->yaml));
+    if (in->vector_yaml.len > 0)
+        base_buf_printf(&yaml, "\n---\n%.*s", BASE_FMT(ch_bytes_of(in->vector_yaml)));
+    BASE_TRY(qry_index_parse_yaml(base_buf_keep(request->arena, &yaml), request->arena, &wanted,
+                                  &count));
     load_reply *out = *reply;
     count = without_early_vectors(request->server->env, wanted, count);
     BASE_TRY(load(request, wanted, count, out));

@@ -224,24 +224,35 @@ static CH_WAITS bool has_level(const struct qry_fill *fill, uint32_t level,
            qry_cluster_has_level(fill->run->cluster, level, arena);
 }
 
+static void leave_out(struct qry_fill *fill, const struct qry_index *index)
+{
+    struct base_buf name = { 0 };
+    BASE_GROW(&fill->run->arena, fill->left_out, fill->left_out_count);
+    fill->left_out[fill->left_out_count++] = index->id;
+    qry_index_put_name(&name, index);
+    if (qry_index_is_kept(index))
+        qry_run_note(fill->run,
+                     "warning: %s lacks the index %.*s, because the cluster's upgrade is not "
+                     "finished. Create it again afterwards",
+                     fill->database, BASE_FMT(base_buf_bytes(&name)));
+    base_buf_free(&name);
+}
+
 /* A server of 1.5.0 could not load a vector index, or would take it for an ordinary one. */
 static CH_WAITS bool leaves_out_vector_index(struct qry_fill *fill, const struct txn_row *row,
-                                             struct base_arena *scratch)
+                                             struct base_arena *arena)
 {
-    struct base_arena *arena = &fill->run->arena;
     const struct txn_write write = { .key.key = row->key, .value = row->value };
-    if (row->key.data[0] != QRY_ROWS_META || !qry_defines_vector_index(&write) ||
-        has_level(fill, QRY_VECTOR_INDEX_LEVEL, scratch))
+    struct qry_definitions *one = nullptr;
+    if (row->key.data[0] != QRY_ROWS_META || !qry_defines_index(&write) ||
+        base_status_drop(qry_definitions_of_rows(&write, 1, &one)) != BASE_OK)
         return false;
-    BASE_GROW(arena, fill->left_out, fill->left_out_count);
-    fill->left_out[fill->left_out_count++] =
-        (struct txn_write){ .key.key = base_bytes_dup(arena, row->key),
-                            .value = base_bytes_dup(arena, row->value) };
-    qry_run_note(fill->run,
-                 "warning: %s lacks a vector index of the backup, because the cluster's upgrade is "
-                 "not finished. Create that index again afterwards",
-                 fill->database);
-    return true;
+    bool leaves = one->count == 1 && one->indexes->vector.dimension > 0 &&
+                  !has_level(fill, QRY_VECTOR_INDEX_LEVEL, arena);
+    if (leaves)
+        leave_out(fill, one->indexes);
+    qry_definitions_drop(one);
+    return leaves;
 }
 
 static void probe_add(struct qry_fill *fill, struct base_bytes key)

@@ -48,7 +48,6 @@ struct base_status qry_fill_end_pages(struct qry_fill *fill, bool *needed)
 struct reindexing {
     struct qry_fill *fill;
     struct qry_definitions *definitions; /* These will be the destination's. */
-    struct qry_definitions *left_out;
     struct base_arena entity_arena;
     /* The next commit: */
     struct base_arena arena;
@@ -84,18 +83,6 @@ static CH_WAITS struct base_status add_write(struct reindexing *r, struct txn_wr
     return r->bytes >= COMMIT_BYTES ? flush(r) : BASE_STATUS_OK;
 }
 
-static CH_WAITS struct base_status delete_left_out(struct reindexing *r, const qry_entity *entity)
-{
-    struct qry_entries rows;
-    qry_entries_of_stored(entity, QRY_FOREIGN_MIXED, r->left_out->indexes, r->left_out->count,
-                          &r->entity_arena, &rows);
-    for (size_t i = 0; i < rows.count; i++)
-        if (rows.items[i].key.data[0] == QRY_ROWS_COMPOSITE)
-            BASE_TRY(add_write(
-                r, (struct txn_write){ .key.key = rows.items[i].key, .is_delete = true }));
-    return BASE_STATUS_OK;
-}
-
 /* The source's backfill may have been under way, so the entity's rows may have either form. */
 static CH_WAITS struct base_status reindex_entity(struct reindexing *r, struct base_bytes value)
 {
@@ -109,8 +96,6 @@ static CH_WAITS struct base_status reindex_entity(struct reindexing *r, struct b
     base_arena_reset(arena);
     BASE_TRY(qry_stored_decode(&(struct txn_value){ .found = true, .value = value }, &stored));
     BASE_TRY(qry_stored_entity(&stored, arena, &entity));
-    if (entity->key && r->left_out->count > 0)
-        BASE_TRY(delete_left_out(r, entity));
     if (!entity->key || !(qry_extras_of(entity) & QRY_FOREIGN_KEYS))
         return BASE_STATUS_OK;
     qry_entries_of_stored(entity, QRY_FOREIGN_MIXED, all->indexes, all->count, arena, &old);
@@ -125,14 +110,24 @@ static CH_WAITS struct base_status reindex_entity(struct reindexing *r, struct b
     return BASE_STATUS_OK;
 }
 
+static bool is_left_out(const struct qry_fill *fill, struct base_bytes key)
+{
+    bool is_composite = key.len > sizeof(uint64_t) && key.data[0] == QRY_ROWS_COMPOSITE;
+    for (size_t i = 0; is_composite && i < fill->left_out_count; i++)
+        if (fill->left_out[i] == base_get_be64(key.data + 1))
+            return true;
+    return false;
+}
+
 static CH_WAITS struct base_status reindex_rows(struct reindexing *r, const struct qry_page *page)
 {
     const struct txn_row *rows = page->items;
     BASE_TRY(qry_definitions_of_rows(r->fill->last, r->fill->last_count, &r->definitions));
-    BASE_TRY(qry_definitions_of_rows(r->fill->left_out, r->fill->left_out_count, &r->left_out));
     for (size_t i = 0; i < page->count; i++) {
         if (rows[i].key.data[0] == QRY_ROWS_ENTITY)
             BASE_TRY(reindex_entity(r, rows[i].value));
+        else if (is_left_out(r->fill, rows[i].key))
+            BASE_TRY(add_write(r, (struct txn_write){ .key.key = rows[i].key, .is_delete = true }));
         ch_yield_if_long();
     }
     return flush(r);
@@ -143,7 +138,6 @@ struct base_status qry_fill_reindex_page(void *fill, struct qry_page *page)
     struct reindexing r = { .fill = fill };
     struct base_status status = reindex_rows(&r, page);
     qry_definitions_drop(r.definitions);
-    qry_definitions_drop(r.left_out);
     base_arena_free(&r.entity_arena);
     base_arena_free(&r.arena);
     page->count = page->bytes = 0;

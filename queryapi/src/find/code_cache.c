@@ -19,7 +19,7 @@ enum {
 
 struct code_page {
     UT_hash_handle hh;
-    struct base_bytes name; /* the database, and the scan's range */
+    struct base_bytes name; /* the database, the index, and the scan's range */
     size_t refs, bytes;
     uint64_t timestamp; /* It rises when a search finds the rows unchanged. */
     uint64_t search;    /* the number of the latest search that has used it */
@@ -250,6 +250,7 @@ static CH_WAITS struct base_status make_page(void *self, const struct txn_scan *
     struct base_buf text = { 0 };
     bool current = false;
     base_buf_put_lenbytes(&text, base_bytes_str(walk->request->database));
+    base_buf_put_be64(&text, walk->plan->scans->index->since); /* Its id may have had others. */
     base_buf_put_lenbytes(&text, scan->start);
     base_buf_put_bytes(&text, scan->end);
     struct base_bytes name = base_buf_keep(arena, &text);

@@ -353,16 +353,6 @@ bool qry_defines_index(const struct txn_write *row)
            base_status_drop(check_loadable(row)) == BASE_OK;
 }
 
-bool qry_defines_vector_index(const struct txn_write *row)
-{
-    struct qry_definitions *one = nullptr;
-    if (!qry_defines_index(row) || base_status_drop(qry_definitions_of_rows(row, 1, &one)))
-        return false;
-    bool is_vector = one->count == 1 && one->indexes->vector.dimension > 0;
-    qry_definitions_drop(one);
-    return is_vector;
-}
-
 /* Makes the definitions' next version: `writes` has room for the version row after its `count`. */
 static CH_WAITS struct base_status store(struct qry_request *request,
                                          const struct qry_definitions *definitions,

@@ -111,8 +111,6 @@ struct base_status qry_definitions_rewrite(struct qry_request *request,
 
 /* Whether the row is the definition of an index, and can be loaded. */
 bool qry_defines_index(const struct txn_write *row);
-/* Whether it is also that of a vector index. */
-bool qry_defines_vector_index(const struct txn_write *row);
 
 /* The version row's key, and the version its value means. */
 struct txn_key qry_version_key(void);

@@ -89,6 +89,23 @@ static struct base_status index_check(const admin_index *in)
     return BASE_STATUS_OK;
 }
 
+/* Turns a field path into the path of a find_nearest, which escapes a dot by a backslash. */
+static struct base_bytes vector_path_of(struct base_bytes field_path, struct base_arena *arena)
+{
+    struct base_buf path = { 0 };
+    bool quoted = false;
+    for (size_t i = 0; i < field_path.len; i++) {
+        uint8_t c = field_path.data[i];
+        bool escapes = c == '\\' && i + 1 < field_path.len;
+        quoted ^= c == '`';
+        if (escapes || (quoted && c == '.'))
+            base_buf_put_u8(&path, '\\');
+        if (c != '`')
+            base_buf_put_u8(&path, escapes ? field_path.data[++i] : c);
+    }
+    return base_buf_keep(arena, &path);
+}
+
 static struct base_status stated_of(admin_index *in, struct base_arena *arena, struct stated *out)
 {
     typedef Strata__Queryapi__V1__Index__Property property;
@@ -106,7 +123,7 @@ static struct base_status stated_of(admin_index *in, struct base_arena *arena, s
         plain->vector = CH_MESSAGE(arena, Strata__Queryapi__V1__Index__Vector,
                                    strata__queryapi__v1__index__vector);
         plain->vector->name =
-            ch_data_of(qry_unquoted(ch_bytes_of(in->fields[i]->field_path), arena));
+            ch_data_of(vector_path_of(ch_bytes_of(in->fields[i]->field_path), arena));
         plain->vector->dimension = (uint32_t)in->fields[i]->vector_config->dimension;
     }
     for (size_t i = 0; i < in->n_fields; i++) {
@@ -242,7 +259,12 @@ static struct base_status listing_fill(const struct qry_definitions *definitions
                                           : index->state == QRY_INDEX_BUILDING
                                               ? INDEX(STATE__CREATING)
                                               : INDEX(STATE__NEEDS_REPAIR) };
-        BASE_TRY(stated_of(plain_message(index, arena), arena, &entry->stated));
+        if (index->vector.dimension > 0) /* Its name may not be one of a field. */
+            entry->stated = (struct stated){ .message = plain_message(index, arena),
+                                             .needed = true,
+                                             .index = qry_index_copy(index, arena) };
+        else
+            BASE_TRY(stated_of(plain_message(index, arena), arena, &entry->stated));
         entry->stated.index.id = index->id;
     }
     size_t built = out->count;

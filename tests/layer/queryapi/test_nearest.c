@@ -1,8 +1,10 @@
 /* A vector index never changes an answer, and spares the reads of most entities. The searches of
  * the model (vectors.h) also run on the real layers, in tests/sim/cell/answers_vectors.c. */
+#include "chassis/fault.h"
 #include "names_double.h"
 #include "numbers.h"
 #include "orders.h"
+#include "queryapi/fill.h"
 #include "seeds.h"
 #include "vectors.h"
 
@@ -87,6 +89,7 @@ static CH_WAITS void put_points(struct bed *t, int first, int count, int x, int 
         base_buf_printf(
             &all,
             "%s{'upsert':{'key':{'path':[{'kind':'A','id':'%d'}]},'properties':{"
+            "'n':{'nullValue':null},"
             "'p':{'excludeFromIndexes':true,'stringValue':'%*s'},'v':" POINT("%d") "}}}",
             all.len ? "," : "", id, padding, "", x + id - first);
     bed_call(t, COMMIT, "{'mode':'NON_TRANSACTIONAL','mutations':[%s]}",
@@ -152,6 +155,65 @@ BED_TEST(deleting_large_entities_deletes_their_codes)
     cr_assert_eq(index_rows(t), 0U);
 }
 
+static CH_WAITS void delete_index(struct bed *t)
+{
+    bed_call(t, DELETE_INDEX, "{'id':'1'}");
+    while (t->server->builds)
+        (void)ch_sleep_until(t->env, ch_in(t->env, CH_S));
+}
+
+BED_TEST(the_cache_tells_indexes_with_one_id_apart)
+{
+    t->store.plain_answers = true;
+    put_points(t, 1, 20, 10, 0);
+    load(t, "p", POINTS);
+    cr_assert_eq(nearest(t, ""), 1);
+    delete_index(t);
+    load(t, "p", "indexes: [{kind: A, properties: [{name: n}, {name: n}]}]");
+    delete_index(t);
+    load(t, "p", POINTS);
+    cr_assert_eq(nearest(t, ""), 1);
+}
+
+/* Gives a fill the rows of a snapshot, as a restore does. The level is that of t->env. */
+static CH_WAITS void restore(struct bed *t, uint64_t timestamp, const char *database)
+{
+    struct qry_run run = { .cluster = { .env = t->env, .txn = t->server->txn }, .id = "1" };
+    struct qry_fill fill = {
+        .run = &run, .database = database, .action = QRY_DO_FILL, .work.what = "it", .moves = true
+    };
+    struct qry_stage second = { qry_fill_reindex_page, &fill };
+    bool again;
+    OK(qry_fill_begin(&fill));
+    OK(qry_run_rows(&run, "p/", timestamp, (struct txn_scan){ 0 },
+                    (struct qry_stage){ qry_fill_page, &fill }, 1));
+    OK(qry_fill_end_pages(&fill, &again));
+    if (again)
+        OK(qry_run_rows(&run, "p/", timestamp, (struct txn_scan){ 0 }, second, 1));
+    OK(qry_run_end(&run, qry_fill_finish(&fill)));
+}
+
+BED_TEST_AT(7, a_restore_below_level_8_leaves_out_a_vector_index_in_any_state)
+{
+    struct qry_definitions *deleting;
+    put_points(t, 1, 20, 10, 0);
+    ch_cell_level_learn(t->server->env, BASE_BYTES_LIT("8"));
+    load(t, "p", POINTS);
+    restore(t, 0, "p/ready");
+    OK(ch_fault_set(t->server->env, "queryapi.build", "fail"));
+    bed_call(t, DELETE_INDEX, "{'id':'1'}");
+    OK(qry_definitions_read(t->server->txn, "p/", 0, ch_in(t->env, CH_S), &deleting));
+    cr_assert(deleting->indexes->state == QRY_INDEX_DELETING);
+    restore(t, deleting->version, "p/deleting");
+    qry_definitions_drop(deleting);
+    for (int i = 0; i < 2; i++) {
+        const char *database = i ? "p/ready" : "p/deleting";
+        cr_assert_eq(double_count(&t->store, database, BASE_BYTES_LIT("E")), 20U);
+        cr_assert_eq(double_count(&t->store, database, BASE_BYTES_LIT("C")), 0U, "%s", database);
+        cr_assert_eq(double_count(&t->store, database, BASE_BYTES_LIT("MX\0")), 0U);
+    }
+}
+
 /* ---- FirestoreAdmin ---- */
 
 #define INDEXES "/v1/projects/p/databases/(default)/collectionGroups/A/indexes"
@@ -182,6 +244,19 @@ BED_TEST(a_stated_vector_index_is_built_and_goes_with_its_rows)
     ask(t, "GET", INDEXES, "", 200);
     cr_assert_str_eq(ask(t, "GET", INDEXES, "", 200), "{}");
     cr_assert(index_rows(t) == 0 && nearest(t, "") == 1);
+}
+
+/* A field path has backquotes where the path of a find_nearest has backslashes. */
+BED_TEST(any_name_of_a_vector_can_be_stated_and_listed)
+{
+    static const char quoted[] = "{\"apiScope\":\"DATASTORE_MODE_API\",\"queryScope\":"
+                                 "\"COLLECTION_GROUP\",\"fields\":[{\"fieldPath\":\"`a.b`.`c`\","
+                                 "\"vectorConfig\":{\"dimension\":2}}]}";
+    load(t, "p", "indexes: [{kind: A, properties: [{name: '``', vectorConfig: {dimension: 2}}]}]");
+    ask(t, "POST", INDEXES, quoted, 200);
+    cr_assert(strstr(ask(t, "GET", INDEXES, "", 200), "`a.b`.`c`"));
+    const Strata__Queryapi__V1__ListReply *list = bed_call(t, LIST_INDEXES, "{}");
+    cr_assert(base_bytes_eq_str(ch_bytes_of(list->indexes[1]->vector->name), "a\\.b.c"));
 }
 
 /* Below level 8 the statement is stored as 1.5.0 stores it. */
