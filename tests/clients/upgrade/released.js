@@ -10,6 +10,7 @@ const { NEW_STRATA, NEW_PACKAGE } = process.env, NEW = versionOf(NEW_STRATA);
 const VAULT = `${process.env.STRATA_DIR}/vault`;
 const SOURCE = ['--database', 'projects/p/databases/source'], RESTORE = ['backup', 'restore', VAULT, ...SOURCE, '--as', 'projects/p/databases/half'];
 const inDatabase = id => ['--project', 'p', '--database', id];
+const LOAD_VECTORS = ['index', 'load', `${__dirname}/../formats/places.yaml`, ...inDatabase('source')];
 
 async function restoreInterrupt() {
   for (const id of [1, 2]) await strata('put', `Item/${id}`, '{"state": "open"}', ...inDatabase('source'));
@@ -40,6 +41,7 @@ async function main() {
     await strata('upgrade', 'rollback');
     allRun(OLD);
   });
+  await check(`${OLD} builds no vector index, and the command says so`, () => expect(false, /skipped the vector indexes/, LOAD_VECTORS));
   await underLoad('and forward for good', async () => {
     await strata(...upgrade(NEW_PACKAGE));
     const level = (await strata('upgrade', 'finish')).match(/feature level (\d+)/)[1];
@@ -47,6 +49,7 @@ async function main() {
     allRun(NEW);
   });
   await check(`today's command finishes a restore that ${OLD} began`, restoreFinish);
+  await check('the finished cell builds it', () => expect(false, /Place +at vector\(3\) .*ready +added/, LOAD_VECTORS));
   await underLoad('after a power cut it is healthy', async () => {
     await strata('down', '--kill');
     await strata('up', '--enforce-indexes');

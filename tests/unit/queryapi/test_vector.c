@@ -158,7 +158,8 @@ Test(vector, a_bound_holds_and_is_narrow_at_any_dimension_angle_and_scale)
     uint64_t random = 1;
     for (size_t round = 0; round < 6 * 6 * 6 * 18; round++) {
         size_t count = dimensions[round % 6];
-        double spread = pow(10, 1 - (double)(round / 216));
+        size_t decade = round / 216;
+        double spread = pow(10, 1 - (double)decade);
         for (size_t i = 0; i < count; i++) {
             double common = round % 5 ? draw(&random) : 1;
             x[i] = (common + spread * draw(&random)) * scales[round / 6 % 6] / 2;
