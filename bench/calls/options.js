@@ -28,7 +28,7 @@ DIR is a build directory, or a directory of programs. Ratios compare with the fi
     --operations all                or some: join-four, join-twenty, join-sorted, join-count, join-dense, in, inequalities, distinct,
                                     keys, range, sql-count, sql-group, load-vectors, nearest, nearest-filtered, delete
     --rows 200000                   entities, and Bigtable rows. There are a tenth as many vectors
-    --rounds 3, --seconds 1
+    --rounds 3, --seconds 2
   --suites restore                the load, backup, restore and check of --rows 10000000 orders, with reads after each. It takes these:
     --wait 60                       seconds of lookups right after the load
     --rounds 3, --seconds 3         of the reads at rest
@@ -109,7 +109,7 @@ const LARGE_OPERATIONS = new Map([
   ['restore', ['lookup', 'query', 'count', 'sum']],
   ['table', ['read', 'scan', 'write']]]);
 const LARGE_DEFAULTS = { rows: '1000000', operations: 'all', rounds: '3', seconds: '3' }, ONLY_LARGE = ['postgres', 'data'];
-const WRITES_DEFAULTS = { updates: '1' };
+const WRITES_DEFAULTS = { updates: '1' }, FEATURES_DEFAULTS = { seconds: '2' };
 const LATENCY_DEFAULTS = { updates: '2', wait: '60', seconds: '20' }, RESTORE_DEFAULTS = { rows: '10000000', wait: '60' };
 const LARGE_FLAGS = [...Object.keys(LARGE_DEFAULTS), ...ONLY_LARGE, 'suites', 'cache-bytes', 'table-value-bytes', 'generator'];
 
@@ -142,7 +142,7 @@ function parse() {
   const pressure = PRESSURE_SUITES.some(suite => values.suites?.includes(suite)) && PRESSURE_DEFAULTS;
   const options = {
     ...DEFAULTS, ...values.suites && SUITE_DEFAULTS, ...pressure, ...large && LARGE_DEFAULTS, ...(isSteady || isFeatures) && STEADY_DEFAULTS,
-    ...values.phases === 'writes' && WRITES_DEFAULTS,
+    ...values.phases === 'writes' && WRITES_DEFAULTS, ...isFeatures && FEATURES_DEFAULTS,
     ...values.phases === 'latency' && LATENCY_DEFAULTS, ...isRestore && RESTORE_DEFAULTS, ...values, isSteady, isRestore, isFeatures, builds: positionals.map(parseBuild) };
   const forms = { ...FORMS, ...large && { suites: values.suites, operations: list(large), rows: list([FORMS.rows]) } };
   const excluded = Object.keys(values).find(name => name in ONLY_STEADY ? !isSteady && !(isRestore && name === 'wait')

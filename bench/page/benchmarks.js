@@ -11,7 +11,7 @@ const BENCHMARKS = {
   steady: { command: `${CALLS} --suites steady --seconds 2`, small: `${BRIEF} --rows 200 --updates 2 --wait 1 --tasks 100,700 --session-seconds 1` },
   latency: { command: `${CALLS} --suites steady --phases latency`, small: '--rows 200 --wait 1 --seconds 0.1' },
   writes: { command: `${CALLS} --suites steady --phases writes`, small: `${BRIEF} --rows 200 --wait 1` },
-  orders: { command: `${CALLS} --suites orders --data DATA --operations load,lookup,query,count,sum,join,export,index`, small: `${BRIEF} --rows 200` },
+  orders: { command: `${CALLS} --suites orders --data DATA --operations load,lookup,query,count,sum,export,index`, small: `${BRIEF} --rows 200` },
   uncached: { command: `${CALLS} --suites orders --data DATA --operations lookup,query --cache-bytes 25165824`, small: `${BRIEF} --rows 200` },
   contention: { command: `${CALLS} --suites contention`, small: BRIEF },
   shards: { command: `${CALLS} --suites shards`, small: `${BRIEF} --rows 300` },

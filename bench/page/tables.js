@@ -58,8 +58,6 @@ function million({ orders }) {
   const titles = { count: 'Count all orders', sum: 'Sum a property', export: 'Export all orders', index: 'Build a composite index' };
   return peerTable('Duration', [
     ...Object.entries(titles).map(([name, title]) => besidePeer(title, ms, side => orders.median(`${side}: ${name}`, 'ms'))),
-    // The results of an older run lack this operation.
-    ...orders.has('Strata: join') ? [besidePeer('Count by two equalities, without a composite index', time, side => orders.median(`${side}: join`, 'p50, us'))] : [],
     besidePeer('Load all orders', ms, side => orders.last(`${side}: load`, 'ms')),
     besidePeer('Load them, until deferred work has ended', ms, side => orders.last(`${side}: load`, 'settled, ms')),
   ]);

@@ -20,15 +20,12 @@ assert.strictEqual(TABLES.faults({ faults }).split('\n')[2], '|All processes are
 assert.throws(() => faults.median('kill', 'unmeasured'), /lacks the figure "unmeasured"/);
 assert.throws(() => TABLES.zones({ zones: faults }), /lacks the figure/);
 
-// A run from before the count over two equalities still makes its table, without that row.
-for (const side of ['Strata', 'PostgreSQL'])
-  for (const operation of ['count', 'sum', 'export', 'index', 'load']) save(`${side}: ${operation}`, { ms: 1, 'settled, ms': 2 });
 const million = () => TABLES.million({ orders: new Results(file) });
-assert.doesNotMatch(million(), /equalities/);
-save('Strata: join', { 'p50, us': 6000 });
-assert.throws(million, /lacks the figure "p50, us" of "PostgreSQL: join"/);
-save('PostgreSQL: join', { 'p50, us': 3000 });
-assert.match(million(), /two equalities.*\|6.0 ms\|3.0 ms\|2.0\|/);
+const saveOrders = (side, ms) => ['count', 'sum', 'export', 'index', 'load'].forEach(operation => save(`${side}: ${operation}`, { ms, 'settled, ms': ms }));
+saveOrders('Strata', 6);
+assert.throws(million, /lacks the figure "ms" of "PostgreSQL: count"/);
+saveOrders('PostgreSQL', 3);
+assert.match(million(), /Count all orders\|6.0 ms\|3.0 ms\|2.0\|/);
 
 const page = 'a\n<!-- one -->\nold\n<!-- end -->\nb\n<!-- two -->\n<!-- end -->\n';
 assert.strictEqual(fillPage(page, { one: '$1', two: '2' }), 'a\n<!-- one -->\n$1\n\n<!-- end -->\nb\n<!-- two -->\n2\n\n<!-- end -->\n');
