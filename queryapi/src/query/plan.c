@@ -372,7 +372,7 @@ struct sequence { /* of free orders */
 static bool take_sequence(const struct qry_query *q, const struct qry_index *index, bool reverse,
                           struct base_arena *arena, struct sequence *out)
 {
-    if (!base_bytes_eq(index->kind, q->kind) || index->property_count < q->order_count)
+    if (index->property_count < q->order_count)
         return false;
     const struct qry_index_property *tail =
         index->properties + index->property_count - q->order_count;
@@ -434,7 +434,8 @@ static struct base_status plan_any_sequence(const struct planning *all, struct q
     for (size_t i = 0; i < 2 * all->index_count && *all->steps <= QRY_PLAN_STEPS_MAX; i++) {
         struct sequence sequence;
         struct qry_index unused;
-        if (!take_sequence(q, &all->indexes[i / 2], i % 2, all->arena, &sequence) ||
+        if (!qry_index_is_complete(&all->indexes[i / 2], q->kind, all->timestamp) ||
+            !take_sequence(q, &all->indexes[i / 2], i % 2, all->arena, &sequence) ||
             is_tried(&sequence, q->order_count, tried, &tried_count))
             continue;
         q->orders = sequence.orders;

@@ -10,7 +10,8 @@ static bool rank_of_path(const struct qry_plan *plan, struct base_bytes suffix,
                          struct base_buf *rank)
 {
     size_t end = plan->path_flipped ? 2 : 0;
-    if (suffix.len <= end)
+    /* A page's bound can end anywhere in a child's path, and is then not the parent's row. */
+    if (suffix.len <= end || memcmp(suffix.data + suffix.len - end, "\xff\xff", end) != 0)
         return false;
     struct base_bytes path = base_bytes(suffix.data, suffix.len - end);
     if (plan->path_flipped == plan->query->key_descending)

@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "entity/rows.h"
+#include "query/position.h"
 #include "sample.h"
 
 #define P(name) "'property':{'name':'" name "'}"
@@ -175,6 +177,71 @@ Test(plan, directions_of_the_key)
         cr_assert(!base_failed(status), "case %zu: %s", i, base_status_text(&status));
         cr_assert_eq(out->scans->reverses_ties, cases[i].reverses_ties, "case %zu", i);
         cr_assert_eq(query.key_descending, cases[i].query == implied, "case %zu", i);
+    }
+}
+
+/* A page of the txlayer can end at any bound, such as the beginning of a row's key. If the bound
+ * is taken for a rank, a cursor with that rank must lead back to it, or results would come twice. */
+Test(plan, a_bound_has_a_rank_only_if_it_is_a_whole_suffix)
+{
+    static const char *const queries[] = {
+        "{" KIND ORDER(ASC("b") "," ASC("__key__")) "}",
+        "{" KIND ORDER(ASC("b") "," DESC("__key__")) "}",
+        "{" KIND ORDER(DESC("b") "," ASC("__key__")) "}",
+        "{" KIND ORDER(DESC("b") "," DESC("__key__")) "}",
+    };
+    struct base_buf buffer = { 0 };
+    qry_put_path(&buffer, KEY_OF("{'path':[{'kind':'P','id':'1'},{'kind':'K','id':'2'}]}"));
+    struct base_bytes path = base_buf_keep(&arena, &buffer);
+    for (size_t i = 0; i < sizeof(queries) / sizeof(queries[0]); i++) {
+        struct qry_query query;
+        struct qry_plan *out;
+        size_t named = 0;
+        cr_assert_eq(base_status_drop(plan(queries[i], "", &query, &out)), BASE_OK);
+        qry_put_value(&buffer, VALUE_OF("{'integerValue':'1'}"));
+        qry_rank_put_path(&buffer, path, out->path_flipped);
+        struct base_bytes suffix = base_buf_keep(&arena, &buffer);
+        for (size_t len = 0; len <= suffix.len; len++) {
+            struct base_bytes bound = base_bytes(suffix.data, len), its_path;
+            bool has_rank = qry_rank_of(out, bound, &buffer);
+            struct qry_cursor place = { .side = QRY_AFTER, .rank = base_buf_keep(&arena, &buffer) };
+            struct qry_edge edge = { 0 };
+            if (!has_rank || !qry_rank_take(&query, place.rank, &arena, NULL, &its_path))
+                continue;
+            qry_edge_of(out, &place, &edge);
+            cr_assert(base_bytes_eq(base_buf_keep(&arena, &edge.suffix), bound), "%zu bytes of %s",
+                      len, queries[i]);
+            named++;
+        }
+        cr_assert_eq(named, out->path_flipped ? 1u : 2u, "%s", queries[i]);
+    }
+}
+
+/* Otherwise the order of a query's results would change when such an index is finally removed. */
+Test(plan, an_index_that_cannot_serve_does_not_choose_free_orders)
+{
+    static const struct qry_scope scope = { .project = BASE_BYTES_LIT("p") };
+    static const char yaml[] =
+        "indexes: [{kind: K, properties: [{name: c}, {name: b}, {name: __key__, direction: desc}]},"
+        "{kind: K, properties: [{name: a}, {name: b, direction: desc}, {name: __key__}]}]";
+    static const char json[] = "{" KIND AND(EQUAL("a")) ",'projection':[{" P("b") "}]}";
+    struct qry_index *indexes, missing;
+    size_t count;
+    cr_assert_eq(
+        base_status_drop(qry_index_parse_yaml(base_bytes_str(yaml), &arena, &indexes, &count)),
+        BASE_OK);
+    indexes[0].state = QRY_INDEX_DELETING;
+    indexes[1].state = QRY_INDEX_READY;
+    for (size_t removed = 0; removed < 2; removed++) {
+        struct qry_query query;
+        struct qry_plan *out;
+        struct base_status status =
+            qry_query_make(&scope, NULL, QUERY_OF(json), NULL, &arena, &query);
+        cr_assert(!base_failed(status), "%s", base_status_text(&status));
+        status =
+            qry_plans_make(&query, indexes + removed, count - removed, 0, &arena, &out, &missing);
+        cr_assert(!base_failed(status), "%s", base_status_text(&status));
+        cr_assert(query.orders[0].descending && !query.key_descending, "%zu removed", removed);
     }
 }
 
