@@ -181,7 +181,7 @@ Test(plan, directions_of_the_key)
 }
 
 /* A page of the txlayer can end at any bound, such as the beginning of a row's key. If the bound
- * is taken for a rank, a cursor with that rank must lead back to it, or results would come twice. */
+ * is taken for a rank, a cursor with that rank must lead back to it, or results come twice. */
 Test(plan, a_bound_has_a_rank_only_if_it_is_a_whole_suffix)
 {
     static const char *const queries[] = {
